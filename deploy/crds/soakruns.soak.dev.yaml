@@ -4251,7 +4251,7 @@ spec:
                           nullable: true
                           type: string
                         forceCollections:
-                          description: Whether to force garbage collections, which pause the program. The heap of a JVM or of Node.js can't be measured without them. Requires the label that allows injections in the namespace. Defaults to true.
+                          description: Whether to force garbage collections, which pause the program. The heap of a JVM or of Node.js can't be measured without them. For this, the inspector sends `SIGQUIT` to a JVM and `SIGUSR1` to Node.js. Requires the label that allows injections in the namespace. Defaults to true.
                           nullable: true
                           type: boolean
                         gauges:

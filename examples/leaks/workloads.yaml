@@ -41,7 +41,7 @@
   container: {image: localhost/leaks-node:1, command: [node, /npm/bin/npm-cli.js, start], workingDir: /shop, env: [{name: HOME, value: /tmp}, {name: NPM_CONFIG_UPDATE_NOTIFIER, value: "false"}]}
 - name: node-heap
   container: {image: localhost/leaks-node:1, command: [node, /npm/bin/npm-cli.js, start], workingDir: /shop, env: [{name: HOME, value: /tmp}, {name: NPM_CONFIG_UPDATE_NOTIFIER, value: "false"}, {name: WORK, value: heap}]}
-  names: [of heap, recordVisit]
+  names: [of heap, server.js]
 - name: java-heap
   container: {image: localhost/leaks-java:1, command: [/java/bin/java, -cp, /shop, Shop, heap], resources: {limits: {memory: 1Gi}}}
   names: [of heap, Shop$Receipt, limit]

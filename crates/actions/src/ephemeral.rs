@@ -49,6 +49,15 @@ pub(crate) enum State {
     },
 }
 
+/// End of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct End {
+    /// Unset if the status has only the ends of later containers.
+    pub(crate) at: Option<DateTime<Utc>>,
+    /// Whether the kernel has killed the container for lack of memory.
+    pub(crate) is_out_of_memory: bool,
+}
+
 fn items<'a>(pod: &'a DynamicObject, part: &str, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
     pod.data[part][field].as_array().into_iter().flatten()
 }
@@ -72,6 +81,27 @@ impl<'a> Target<'a> {
 
     pub(crate) fn restarts(&self) -> u64 {
         self.status["restartCount"].as_u64().unwrap_or(0)
+    }
+
+    pub(crate) fn image(&self) -> &'a str {
+        self.spec["image"].as_str().unwrap_or_default()
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        self.status["ready"] == true
+    }
+
+    /// Returns the end of the container that ran after a number of restarts, or `None` if it still runs.
+    pub(crate) fn end_after(&self, restarts: u64) -> Option<End> {
+        let is_waiting = !self.status["state"]["waiting"].is_null();
+        // The kubelet counts a restart only when the next container starts.
+        let state = match (self.restarts().checked_sub(restarts)?, is_waiting) {
+            (0, false) => self.status["state"].get("terminated")?,
+            (0, true) | (1, false) => &self.status["lastState"]["terminated"],
+            _ => &Value::Null,
+        };
+        let at = state["finishedAt"].as_str().and_then(|at| at.parse().ok());
+        Some(End { at, is_out_of_memory: state["reason"] == "OOMKilled" })
     }
 
     pub(crate) fn memory_limit(&self) -> Option<f64> {

@@ -6,12 +6,16 @@ use crate::{
     growth::points,
     lives::{Subject, grown_lives},
     outliers::{levels, smooth, without_spikes},
+    percentile,
     probability::adjust_p_values,
     rise::{Excuse, Rise},
 };
 
 /// Minimum number of values.
 pub(crate) const MIN_VALUES: usize = 10;
+
+/// Share of a change that a step has within a tenth of the series.
+const STEP_SHARE: f64 = 0.75;
 
 /// Direction of a drift.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -33,6 +37,10 @@ pub struct Drift {
     pub slope: Option<Estimate>,
     /// Length of that part, which ends with the series. Absent if it is the whole series.
     pub duration: Option<f64>,
+    /// Length of the whole series.
+    pub span: f64,
+    /// Values before and after a step, if one explains the change.
+    pub step: Option<(f64, f64)>,
     /// Change over that part, as a share of the mean of the series. Absent if the mean is 0.
     pub growth: Option<f64>,
     /// Chance of a drift as clear in a series without one.
@@ -76,7 +84,16 @@ fn classify_all(fits: &[Option<Fit>], significance: f64) -> Vec<Drift> {
     let p_values: Vec<f64> = fits.iter().flatten().map(|fit| fit.rise.p_value()).collect();
     let mut adjusted = adjust_p_values(&p_values).into_iter();
     let direction = Direction::InsufficientData;
-    let unknown = Drift { direction, slope: None, duration: None, growth: None, p_value: None, adjusted: None };
+    let unknown = Drift {
+        direction,
+        slope: None,
+        duration: None,
+        span: 0.0,
+        step: None,
+        growth: None,
+        p_value: None,
+        adjusted: None,
+    };
     let mut classify = |fit: &Fit| fit.classify(adjusted.next().unwrap_or(1.0), significance);
     fits.iter().map(|fit| fit.as_ref().map_or(unknown, &mut classify)).collect()
 }
@@ -88,6 +105,24 @@ struct Fit {
     sign: f64,
     mean: f64,
     duration: f64,
+    step: Option<(f64, f64)>,
+}
+
+/// Returns the values before and after the largest step, if it has most of the change from the start to the end.
+fn find_step(values: &[f64]) -> Option<(f64, f64)> {
+    let width = (values.len() / 10).max(2);
+    let median = |part: &[f64]| {
+        let mut sorted = part.to_vec();
+        sorted.sort_unstable_by(f64::total_cmp);
+        percentile(&sorted, 0.5)
+    };
+    let change = median(values.get(values.len().checked_sub(width)?..)?)? - median(&values[..width])?;
+    // The value in the middle can have samples of both levels.
+    let steps = values.windows(2 * width + 1).filter_map(|it| median(&it[..width]).zip(median(&it[width + 1..])));
+    let share = |(before, after): &(f64, f64)| (after - before) / change;
+    let largest = steps.max_by(|one, other| share(one).total_cmp(&share(other)))?;
+    // A step of noise can be larger than the change.
+    (values.len() >= MIN_VALUES && (STEP_SHARE..1.0 / STEP_SHARE).contains(&share(&largest))).then_some(largest)
 }
 
 impl Fit {
@@ -96,7 +131,13 @@ impl Fit {
         let (mean, duration) = (values.iter().sum::<f64>() / values.len() as f64, times.last()? - times.first()?);
         let fit = |sign: f64| {
             let signed: Vec<f64> = values.iter().map(|value| sign * value).collect();
-            Some(Self { rise: Rise::new(times, &signed, 0.0, confidence)?, sign, mean, duration })
+            Some(Self {
+                rise: Rise::new(times, &signed, 0.0, confidence)?,
+                sign,
+                mean,
+                duration,
+                step: find_step(values),
+            })
         };
         let rank = |it: &Self| (it.rise.p_value(), -it.rise.whole().excess.value);
         let (rising, falling) = (fit(1.0)?, fit(-1.0)?);
@@ -118,6 +159,8 @@ impl Fit {
             direction,
             slope: Some(slope),
             duration: window.duration,
+            span: self.duration,
+            step: self.step.filter(|(before, after)| self.sign * (after - before) > 0.0),
             growth: (self.mean != 0.0).then(|| change / self.mean.abs()),
             p_value: Some(self.rise.p_value()),
             adjusted: Some(adjusted),

@@ -38,7 +38,7 @@ pub use comparison::{Change, Comparison, Thresholds, compare};
 pub use dependence::{Association, Failures, associations, fisher_exact};
 pub use drift::{Direction, Drift, drifts, subject_drifts};
 pub use estimate::Estimate;
-pub use growth::{Course, Goal, Growth, Revision, Trend, growth, late_rise, trend};
+pub use growth::{AFTER_WARM_UP, Course, Goal, Growth, Revision, Trend, growth, late_rise, trend};
 pub use lives::{Memory, Subject, WorstGrowth, worst_growth};
 pub use measurement::{Measurement, Range, Samples};
 pub use rise::Excuse;

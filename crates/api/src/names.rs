@@ -118,11 +118,13 @@ pub mod event {
         pub const RUN_STARTED: &str = "RunStarted";
         /// A threshold can mean something else than intended: only it or only its metric has a unit, or `m` can be minutes or thousandths. The run continues.
         pub const AMBIGUOUS_THRESHOLD: &str = "AmbiguousThreshold";
+        /// A `podLeaks` monitor can't measure a resource, so the run can't succeed. The message has the fix.
+        pub const MEASUREMENT_IMPOSSIBLE: &str = "MeasurementImpossible";
         /// A run starts although it lacks a permission, for example for a Secret whose values it should redact. The message has the consequence.
         pub const PERMISSION_MISSING: &str = "PermissionMissing";
         /// A worker of a load has ended early, and is replaced. The message has the cause.
         pub const WORKER_LOST: &str = "WorkerLost";
-        /// The script of a load has a problem that doesn't fail the run. The message has the cure.
+        /// A load or its script has a problem that doesn't fail the run. The message has the fix.
         pub const SCRIPT_WARNING: &str = "ScriptWarning";
         /// A cycle of a run succeeded.
         pub const CYCLE_SUCCEEDED: &str = "CycleSucceeded";

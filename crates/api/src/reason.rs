@@ -119,6 +119,8 @@ reasons! {
     ResultUnknown = "ResultUnknown", "Add `retry` if the request can be repeated. If the operator didn't restart or lose its connection, check whether [two releases](../how-to/install.md#install-a-second-release) watch the namespace";
     /// No step of a cycle ran, because `when` was false or the list of a `forEach` was empty. Background steps don't count. The cycle is inconclusive.
     AllStepsSkipped = "AllStepsSkipped", "Check the `when` conditions and the list of `forEach`. If this is normal, set `minSuccessRate`";
+    /// A step has failed or an alert has fired after a signal of an inspector that the program handles itself. The cycle is inconclusive.
+    DisturbedByInspector = "DisturbedByInspector", "Set `podLeaks.forceCollections` to `false`, or start Node.js with `--inspect`";
     /// A step was stopped before it finished.
     Stopped = "Stopped";
     /// The outputs of a step are invalid or too large.

@@ -15,6 +15,7 @@ pub mod monitor;
 mod roles;
 pub mod schedule;
 pub mod search;
+mod signals;
 mod time;
 
 mod loads;

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning};
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning, path_of};
 
 /// Reason why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,7 +97,8 @@ impl Recorder {
             if names.len() < MAX_NAMES {
                 names.insert(name.to_owned());
             }
-            let name = if names.contains(name) { name } else { OTHER };
+            let known = [Some(name), path_of(name)].into_iter().flatten().find(|name| names.contains(*name));
+            let name = known.unwrap_or(OTHER);
             tick.requests.entry(name.to_owned()).or_default().record(latency, cause);
         }
         tick.totals.requests += 1;

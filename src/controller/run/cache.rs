@@ -25,7 +25,7 @@ use crate::controller::driver::{
 use soak_actions::{monitors::Monitors, steps::StepHandle};
 use soak_api::{
     SoakRun, SoakRunSpec,
-    checkpoint::{MonitorStatus, PendingRecord},
+    checkpoint::{MonitorStatus, PendingRecord, SentSignal},
 };
 use soak_limits::{clock, memory::CacheMemory};
 use soak_plan::{Observations, StepKey, StepObservation, Validation, monitor::MonitorObservation};
@@ -105,6 +105,8 @@ pub struct RunCache {
     pub streams: LogStreams,
     /// Artifacts that the operator uploads.
     pub artifacts: Artifacts,
+    /// Evidence from before the end of the current cycle.
+    pub keepers: super::results::keepers::Keepers,
     /// Workers of loads that the operator follows.
     pub workers: Workers,
     /// Lock of the task that reads the Secrets for the redactor.
@@ -223,6 +225,11 @@ impl RunCache {
         let monitors = inner.monitors.get_or_insert_default();
         update(monitors);
         monitors.observations(statuses)
+    }
+
+    /// Returns the signals of inspectors that have opened nothing so far.
+    pub fn signals(&self) -> Vec<SentSignal> {
+        self.inner.lock().monitors.as_ref().map(|monitors| monitors.signals()).unwrap_or_default()
     }
 
     /// Returns the observations of running monitors.

@@ -92,6 +92,9 @@ impl Machine for RunReconciler<'_> {
             Some(missing) => soak_engine::wait_for_template(run, missing, observations, machine::now()),
             None => soak_engine::decide(plan, run, &observations, machine::now()),
         };
+        if let Ok(plan) = plan {
+            cache.keepers.update(plan, run, &decision.status, &clusters);
+        }
         let is_same =
             |old: &RunState| (old.started_at, &old.roles) == (decision.status.started_at, &decision.status.roles);
         self.has_moved_monitors =

@@ -7,7 +7,7 @@ use kube::{Resource, runtime::reflector::ObjectRef};
 
 use super::{cache::RunCache, prepare::plans::PlanResult, redaction::Redactor};
 use crate::controller::run::context::{RunContext, run_identity};
-use soak_actions::monitors::{InspectorSettings, MonitorCluster, MonitorContext, Monitors};
+use soak_actions::monitors::{InspectorSettings, MonitorCluster, MonitorContext, Monitors, Signals};
 use soak_analysis::Series;
 use soak_api::{
     Reason, RunState, SoakRun,
@@ -101,6 +101,7 @@ fn monitor_context(
         lifetime: inspector_lifetime(plan),
         redact: Arc::new(move |text| own_redactor.redact(text)),
         is_ending: Arc::new(status.termination.is_some().into()),
+        signals: Signals::new(status.signals()),
     };
     let warn = move |message| {
         let (reason, message) = (event::QUERY_WARNING.into(), redactor.redact(message));

@@ -61,6 +61,7 @@ pub fn observe(ctx: &RunContext, plan: &PlanResult, run: &SoakRun, cache: &RunCa
         steps,
         outdated_steps,
         monitors,
+        signals: cache.signals(),
         workers: cache.workers.observe(status.attempt),
         clusters: plan.as_ref().map(|plan| observe_clusters(ctx, plan, run, &clusters)).unwrap_or_default(),
         pods: clusters

@@ -7,6 +7,37 @@ use crate::support::{Namespace, Operator, browser, phase, script};
 use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
+async fn evidence_has_pod_that_rollout_has_removed() {
+    let namespace = Namespace::create("removed-pod").await;
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
+    create_secret(&namespace).await;
+    let shop = |program: &str| json!({"manifest": workload("Deployment", "shop", program), "deleteAfter": "Run"});
+    let ready = json!({"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}, "successCondition": "ready(object)"});
+    let steps = json!([
+        {"name": "create", "apply": shop(r#"echo "lost the index of $PASSWORD"; trap 'echo stopping; exit' TERM; sleep 999 & wait"#)},
+        {"name": "ready", "wait": ready},
+        {"name": "replace", "apply": shop("echo healthy; sleep 999")},
+        {"name": "replaced", "wait": ready},
+        {"name": "settle", "sleep": {"duration": "5s"}},
+        {"name": "fails", "assert": {"conditions": [{"expression": "false"}]}},
+    ]);
+    let evidence =
+        json!({"pods": [{"selector": {"matchLabels": {"app": "shop"}}}], "redact": [{"secretName": "database"}]});
+    start_with_roles(
+        &namespace,
+        "removed",
+        json!({"cycles": 1, "phases": [{"name": "p", "steps": steps}], "evidence": evidence}),
+    )
+    .await;
+    let run = namespace.wait_until_finished("removed").await;
+    let pods = namespace.records(&run, "cycle").await[0]["evidence"]["pods"].to_string();
+    for line in ["lost the index of [redacted]", "stopping", "healthy"] {
+        assert!(pods.contains(line), "{line}: {pods}");
+    }
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn log_monitor_follows_restarted_and_replaced_pods() {
     let namespace = Namespace::create("pod-logs").await;
     let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);

@@ -1,6 +1,6 @@
 //! Checks that the objects of each release work after an upgrade.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use regex::Regex;
 use serde_json::{Value, json};
@@ -42,6 +42,46 @@ async fn objects_of_format_3_work_after_upgrade() {
     check_active_load(&cluster).await;
     check_injections(&cluster, &["active-settings"]).await;
     check_manifests(&cluster, &release);
+}
+
+#[tokio::test]
+async fn objects_of_format_4_work_after_upgrade() {
+    let release = Release::named("e424820");
+    let cluster = ControlPlane::start(&release, &release.objects()).await;
+    cluster.kubectl(&["create", "serviceaccount", "default"]);
+    check_report(&cluster, &release, 1);
+    let history = parse_json(&stdout(cluster.plugin(&["history", "nightly", "--json"])));
+    let differences = difference::find("history.json", &parse_json(&release.read("schedule/history.json")), &history);
+    assert!(differences.is_empty(), "{differences:#?}");
+    let store = release.path("results/nightly").display().to_string();
+    let stored = parse_json(&stdout(cluster.plugin(&["history", "nightly", "--json", "--from", &store])));
+    assert_eq!(stored["runs"].as_array().unwrap().len(), 5, "{stored:#}");
+
+    let volume = cluster.directory.join("results");
+    stdout(Command::new("cp").arg("-r").arg(release.path("results")).arg(&volume).output().unwrap());
+    let mut operator = cluster.operator("127.0.0.1:0");
+    operator.arg("--helper-image=localhost/helper:1").arg("--results-volume-path").arg(volume);
+    let _operator = cluster.start_after_upgrade(operator);
+    tokio::join!(check_active_inspection(&cluster), check_baseline_of_deleted_runs(&cluster));
+    check_manifests(&cluster, &release);
+}
+
+/// Without a node, the inspector is silent, so the run is judged on what it has stored.
+async fn check_active_inspection(cluster: &ControlPlane) {
+    let status = json!(cluster.namespace.wait_until_finished("active").await.status);
+    let load = &status["loads"][0];
+    let result =
+        json!([status["phase"], status["reason"], status["cycles"]["succeeded"], load["failures"], load["requests"]]);
+    assert_eq!(result, json!(["Failed", "CriteriaNotMet", 3, 0, 7_096]), "{status:#}");
+    assert!(status["message"].as_str().unwrap().contains("main.auditTrail"), "{status:#}");
+}
+
+async fn check_baseline_of_deleted_runs(cluster: &ControlPlane) {
+    let active = json!(cluster.namespace.wait_until_finished("nightly-202701011621").await.status);
+    assert_eq!(json!([active["phase"], active["cycles"]["succeeded"]]), json!(["Inconclusive", 4]), "{active:#}");
+    stdout(cluster.plugin(&["trigger", "nightly", "--name", "next"]));
+    let next = json!(cluster.namespace.wait_until_finished("next").await.status);
+    assert!(next["checks"].to_string().contains("since 3 earlier runs"), "{next:#}");
 }
 
 /// Without a node, the worker is lost, so the load keeps exactly its stored counts.

@@ -99,6 +99,7 @@ fn step(name: &str, kind: &str, noise: &mut Noise, outputs: usize) -> StepRecord
         name: name.into(),
         kind: Some(kind.into()),
         deselected: false,
+        ignores_recovery: false,
         state: StepState::Succeeded,
         attempts: 1,
         outcome: Some(Outcome::Succeeded),

@@ -92,16 +92,18 @@ impl Fetcher {
 
     /// Waits until a watched object or the cluster of the monitor changes.
     pub(super) async fn wait_for_change(&mut self) {
+        let follows_objects = !self.is_usage || self.inspectors.as_ref().is_some_and(Inspectors::awaits_pods);
         let object = async {
             match &mut self.listing {
-                Some(listing) if !self.is_usage || matches!(listing.objects(), Ok(None)) => listing.changed().await,
+                Some(listing) if follows_objects || matches!(listing.objects(), Ok(None)) => listing.changed().await,
                 _ => std::future::pending().await,
             }
         };
         let line = async {
-            match &self.logs {
-                Some(logs) => logs.matched().await,
-                None => std::future::pending().await,
+            match (&self.logs, &self.inspectors) {
+                (Some(logs), _) => logs.matched().await,
+                (_, Some(inspectors)) => inspectors.wait_for_news().await,
+                _ => std::future::pending().await,
             }
         };
         tokio::select! {

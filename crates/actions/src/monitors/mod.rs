@@ -33,7 +33,7 @@ use tokio::{
 };
 
 use fetch::Fetcher;
-use soak_api::checkpoint::MonitorStatus;
+use soak_api::checkpoint::{MonitorStatus, SentSignal};
 use soak_expr::Scope;
 use soak_limits::{
     LIMITS, clock,
@@ -47,7 +47,7 @@ use soak_net::{
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
 pub(crate) use fetch::empty_response;
-pub use inspectors::{InspectorNames, InspectorSettings, Redact, stop_inspectors};
+pub use inspectors::{InspectorNames, InspectorSettings, Redact, Signals, stop_inspectors};
 
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
@@ -109,6 +109,7 @@ pub struct Monitors {
     tasks: Vec<JoinHandle<()>>,
     memory: CacheMemory,
     is_ending: Arc<AtomicBool>,
+    signals: Signals,
 }
 
 impl Monitors {
@@ -120,6 +121,7 @@ impl Monitors {
     ) -> Self {
         let mut this = Self::default();
         this.is_ending = ctx.inspectors.is_ending.clone();
+        this.signals = ctx.inspectors.signals.clone();
         for plan in plans {
             let observation: Arc<Mutex<Option<MonitorObservation>>> = Arc::default();
             this.observations.insert(plan.name.clone(), observation.clone());
@@ -147,6 +149,11 @@ impl Monitors {
     /// Starts no further inspectors, because the run is ending.
     pub fn prepare_end(&self) {
         self.is_ending.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the signals of inspectors that have opened nothing so far.
+    pub fn signals(&self) -> Vec<SentSignal> {
+        self.signals.all()
     }
 
     /// Returns whether the monitors were started.
@@ -282,14 +289,14 @@ async fn run_monitor(
             observation.read_at = is_current.then_some(started_at).or(observation.read_at);
             observation.has_outage = has_outage;
             observation.lines.add(now, &lines);
-            observation.inspections.update(fetcher.take_inspections());
+            let has_new_obstacle = observation.inspections.update(fetcher.take_inspections());
             // Each matching line counts in exactly one sample.
             let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
                 *failed_at = since.trunc_subsecs(3).min(*failed_at);
             }
-            has_changed
+            has_changed || has_new_obstacle
         };
         if is_current && std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();

@@ -21,7 +21,7 @@ const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
 /// Share of its limit from which a resource counts as used up.
 pub(crate) const FULL: f64 = 0.95;
 /// Share of a series that follows a usual warm-up.
-const AFTER_WARM_UP: f64 = 0.6;
+pub const AFTER_WARM_UP: f64 = 0.6;
 /// Last shares of a series, each with the share of its first slope that a floor must keep in it to prevent a success. Warm-ups lose more.
 /// The slopes of a short period vary more.
 const FLOOR_PERIODS: [(f64, f64); 3] = [(1.0, 0.75), (AFTER_WARM_UP, 0.75), (0.5, 0.45)];

@@ -74,7 +74,7 @@ pub fn trend(series: &Series, amount: f64, limit: Option<f64>) -> Trend {
     }
     let samples = count(all);
     if samples < MIN_VALUES || hours < MIN_HOURS {
-        let needed = hours * (MIN_VALUES + 2) as f64 / samples.max(1) as f64;
+        let needed = hours * (MIN_VALUES + 2) as f64 / samples.saturating_sub(1).max(1) as f64;
         return trend(Course::TooShort(needed.max(2.0 * MIN_HOURS)));
     }
     let amount = amount.max(level / 100.0);

@@ -41,6 +41,8 @@ pub enum Cause {
         /// Name of the load.
         load: String,
     },
+    /// A program has handled the signal of an inspector itself, so the run is inconclusive.
+    Signal,
     /// No single part is the cause.
     #[default]
     #[serde(other)]

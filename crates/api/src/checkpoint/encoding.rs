@@ -8,7 +8,7 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use super::{Inspection, LoadStatus, RunState};
 
 /// Highest version of a checkpoint that this release can read.
-pub const LATEST_VERSION: u32 = 2;
+pub const LATEST_VERSION: u32 = 3;
 
 /// Maximum length of a checkpoint in bytes.
 pub(crate) const MAX_BYTES: usize = 512 * 1024;
@@ -28,6 +28,9 @@ pub enum CheckpointError {
 /// Returns the lowest version whose operators lose nothing of a state. An older operator ignores unknown fields, so each field without which
 /// it would continue the run wrongly needs a new version here. Runs that don't use the field keep working after a rollback.
 fn version(status: &RunState) -> u32 {
+    if !status.signals().is_empty() {
+        return 3;
+    }
     let phases = status.current_section.iter().flat_map(|section| &section.phases);
     let repeats_fault = phases.flat_map(|phase| &phase.steps).any(|step| step.repetitions.is_some());
     let has_loads = !status.loads.is_empty();
@@ -73,11 +76,10 @@ pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
         samples.block.drop_details();
         samples.windows.drop_details();
     }
-    short
-        .current_section
-        .iter_mut()
-        .flat_map(|section| section.loads.iter_mut().flatten())
-        .for_each(|it| it.by_name.clear());
+    for load in short.current_section.iter_mut().flat_map(|section| section.loads.iter_mut().flatten()) {
+        load.by_name.clear();
+        load.by_path.clear();
+    }
     encode(&short)
 }
 

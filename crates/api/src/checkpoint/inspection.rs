@@ -1,6 +1,6 @@
 //! Resources of a container that an inspector has measured.
 
-use std::fmt;
+use std::{fmt, net::IpAddr};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -85,10 +85,39 @@ pub enum Runtime {
     Jvm,
     /// Node.js.
     Node,
+    /// .NET.
+    DotNet,
+    /// Bun.
+    Bun,
+    /// Deno.
+    Deno,
     /// Any other program.
     #[default]
     #[serde(other)]
     Other,
+}
+
+impl Runtime {
+    /// Returns whether the runtime lets garbage fill much of its memory before it collects it.
+    pub const fn collects_late(self) -> bool {
+        match self {
+            Self::Jvm | Self::Node | Self::DotNet | Self::Bun | Self::Deno => true,
+            Self::Go | Self::Other => false,
+        }
+    }
+
+    /// Returns the name for a sentence.
+    pub const fn title(self) -> &'static str {
+        match self {
+            Self::Go => "Go",
+            Self::Jvm => "the JVM",
+            Self::Node => "Node.js",
+            Self::DotNet => ".NET",
+            Self::Bun => "Bun",
+            Self::Deno => "Deno",
+            Self::Other => "the program",
+        }
+    }
 }
 
 /// Call in a stack.
@@ -160,6 +189,9 @@ pub struct Site {
     /// Whether the site belongs to the runtime, as arrays do, so that it says little about the cause.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_generic: bool,
+    /// Address in the name of a site of sockets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<IpAddr>,
     /// Part of the resource that the site holds.
     pub track: Track,
 }
@@ -193,13 +225,48 @@ impl Profile {
 
 /// Reason why samples are missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(from = "StoredGap")]
 pub struct Gap {
-    /// Cause and cure.
+    /// Problem and its fix.
     pub message: String,
-    /// Whether a run can succeed without the samples, because other resources show such a leak too, or because its spec says so.
+    /// Kind of the problem.
+    pub cause: GapCause,
+}
+
+/// Kind of the reason why samples are missing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GapCause {
+    /// The spec has turned forced collections off.
+    Unwanted,
+    /// The samples are those of one of several similar processes.
+    OtherProcesses,
+    /// The kernel shows only the number of the descriptors of a process.
+    OnlyCounted,
+    /// The pod, the program or the cluster rules the measurement out.
+    Impossible,
+    /// An inspector of version 0.2.0 has decided that a run can succeed without the samples.
+    Tolerated,
+    /// A measurement has failed, and the next one can succeed.
+    #[default]
+    #[serde(other)]
+    Failed,
+}
+
+/// [`Gap`] of any version.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StoredGap {
+    message: String,
     #[serde(default)]
-    pub is_tolerable: bool,
+    cause: GapCause,
+    #[serde(default)]
+    is_tolerable: bool,
+}
+
+impl From<StoredGap> for Gap {
+    fn from(StoredGap { message, cause, is_tolerable }: StoredGap) -> Self {
+        Self { message, cause: if is_tolerable { GapCause::Tolerated } else { cause } }
+    }
 }
 
 /// Resources of a container between two restarts.
@@ -218,11 +285,17 @@ pub struct Inspection {
     pub runtime: Runtime,
     /// Whether the kernel has killed the container for lack of memory.
     pub ran_out_of_memory: bool,
+    /// Number of pods that have usually shared the work with this one, including it. Zero if it is unknown.
+    pub usual_pods: u32,
+    /// Duration of the latest forced collection in milliseconds.
+    pub pause_milliseconds: u32,
     /// Latest profile of each quantity, in the order of the quantities.
     pub profiles: Vec<Profile>,
 }
 
 impl Inspection {
+    /// Minimum factor by which the time until the next forced collection exceeds the pause of the last one.
+    pub const MIN_REST_FACTOR: u32 = 30;
     /// Returns the profile of a quantity.
     pub fn profile(&self, quantity: &Quantity) -> Option<&Profile> {
         self.profiles.iter().find(|it| it.quantity == *quantity)

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
 use crate::format;
-use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning};
+use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
 pub const MAX_FAULT_WINDOWS: usize = 64;
@@ -35,6 +35,8 @@ pub struct LoadResults {
     pub in_faults: Totals,
     /// Number of requests during the warm-up. No other field includes them.
     pub warm_up: u64,
+    /// Requests of the seconds with failures that followed a failed signal of an inspector. No other field includes them.
+    pub excused: Totals,
     /// Number of workers that ended before the load did.
     pub lost_workers: u64,
     /// Total time for which workers have reported results.
@@ -72,6 +74,7 @@ impl LoadResults {
             *total = total.saturating_add(added);
         }
         self.in_faults.merge(other.in_faults);
+        self.excused.merge(other.excused);
         self.last_exception = other.last_exception.clone().or(self.last_exception.take());
         self.last_error = other.last_error.clone().or(self.last_error.take());
     }
@@ -87,9 +90,9 @@ impl LoadResults {
         Tally::sum(self.requests.values())
     }
 
-    /// Returns the requests with a name, or all of them.
+    /// Returns the requests that a name [selects](select), or all of them.
     pub fn select(&self, name: Option<&str>) -> Tally {
-        name.map_or_else(|| self.total(), |name| self.requests.get(name).cloned().unwrap_or_default())
+        select(&self.requests, name)
     }
 
     /// Returns the time for which a load with this number of workers was requested, in seconds.

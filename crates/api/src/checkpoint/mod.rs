@@ -30,6 +30,7 @@ mod monitor;
 mod notification;
 mod results;
 mod section;
+mod signal;
 
 pub use cause::Cause;
 pub use check::{
@@ -38,7 +39,7 @@ pub use check::{
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
-pub use inspection::{Frame, Gap, Inspection, LeakEvidence, Profile, Quantity, Runtime, Site, Track};
+pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Profile, Quantity, Runtime, Site, Track};
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };
@@ -48,6 +49,7 @@ pub use section::{
     FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, Repetitions, SavedPod, SectionKind,
     SectionStatus, StepFault, StepKey, StepState, StepStatus,
 };
+pub use signal::{SentSignal, SignalOutcome};
 
 pub use results::{CycleCounts, CycleSummary, Metric, PendingRecord, RecordRef, StoredRecords};
 
@@ -402,6 +404,11 @@ impl RunState {
     /// Returns the states of the monitors.
     pub fn monitors(&self) -> &[MonitorStatus] {
         self.alerts.as_ref().map_or(&[], |alerts| &alerts.monitors)
+    }
+
+    /// Returns the signals of inspectors that have failed.
+    pub fn signals(&self) -> &[SentSignal] {
+        self.alerts.as_ref().map_or(&[], |alerts| &alerts.signals)
     }
 
     /// Returns when the last successful cycle finished. Older releases stored this only for the recent cycles.

@@ -121,6 +121,9 @@ pub struct MonitorStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub inspections: Vec<super::Inspection>,
+    /// First resource that a `podLeaks` monitor can't measure although its check needs it, with the cause.
+    #[schemars(skip)]
+    pub obstacle: Option<String>,
 }
 
 /// State of all monitors.
@@ -154,4 +157,8 @@ pub struct Alerts {
     /// State of each monitor.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub monitors: Vec<MonitorStatus>,
+    /// Signals of inspectors that have failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub signals: Vec<super::SentSignal>,
 }

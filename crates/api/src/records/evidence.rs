@@ -12,7 +12,7 @@ use crate::text::tail;
 pub struct EvidenceRecord {
     /// Time at which the pods were read.
     pub at: DateTime<Utc>,
-    /// Up to 8 pods. Those that are not ready or have restarted come first.
+    /// Up to 8 pods, including deleted ones. Those that are not ready or have restarted come first, and then those that ran during a failure.
     pub pods: Vec<PodRecord>,
     /// Up to 30 events of the pods during the section, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -28,6 +28,12 @@ pub struct EvidenceRecord {
 pub struct PodRecord {
     /// Name of the pod. On another cluster, it starts with the name of the cluster.
     pub name: String,
+    /// UID of the pod. A pod that replaces another one can have the same name.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub uid: String,
+    /// Time of the state, if the pod was read earlier than the others: at a failure, or at its deletion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<DateTime<Utc>>,
     /// Name of the pod's node.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub node: String,
@@ -54,7 +60,7 @@ pub struct PodContainerRecord {
     /// End of the previous container, such as `OOMKilled, exit code 137`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub last_state: String,
-    /// Last lines of the log since the start of the section.
+    /// Last lines of the log since the start of the section, after the last lines at the time of a failure.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub log: String,
     /// Last lines of the log of the previous container.

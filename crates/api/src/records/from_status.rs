@@ -144,6 +144,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         name: cut(name, WORD),
         kind: None,
         deselected: false,
+        ignores_recovery: false,
         state: *state,
         attempts: *attempt,
         // A failure with `continueOnFailure` has no effect on the outcome of the phase.

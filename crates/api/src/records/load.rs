@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::checkpoint::{LoadResults, LoadStatus};
-use soak_analysis::load::{Histogram, Point, Tally};
+use soak_analysis::load::{Histogram, Point, Tally, path_of};
 
 /// Number and latency of requests. Failed requests never lower the latency. It is unset if no request has succeeded.
 #[serde_with::skip_serializing_none]
@@ -130,6 +130,9 @@ pub struct LoadRecord {
     pub total: RequestsRecord,
     /// Results by the name of the request.
     pub by_name: BTreeMap<String, RequestsRecord>,
+    /// Results of all methods of each path that has a name such as `POST /cart`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_path: BTreeMap<String, RequestsRecord>,
     /// Number of failed requests by the phase in which they failed. Failures between two cycles are not included.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failures_by_phase: BTreeMap<String, u64>,
@@ -168,8 +171,10 @@ pub struct LoadRecord {
 impl LoadRecord {
     /// Creates the record of some results of a load.
     pub fn new(load: &LoadStatus, results: &LoadResults) -> Self {
+        let paths = results.requests.keys().filter_map(|name| path_of(name));
         Self {
             name: load.name.clone(),
+            by_path: paths.map(|path| (path.to_owned(), (&results.select(Some(path))).into())).collect(),
             generator: load.generator.clone(),
             workers: load.workers,
             seconds: results.seconds(load.workers),
@@ -200,15 +205,22 @@ impl LoadRecord {
         }
     }
 
+    /// Returns each name that a check or an expression can read, with its results. A path stands for all its methods.
+    pub fn selections(&self) -> impl Iterator<Item = (&String, &RequestsRecord)> {
+        self.by_name.iter().filter(|(name, _)| !self.by_path.contains_key(*name)).chain(&self.by_path)
+    }
+
     /// Returns the results of all requests and of each name, each with the start of its metrics.
     pub fn metrics(&self) -> impl Iterator<Item = (String, &RequestsRecord)> {
         let named =
-            self.by_name.iter().map(|(name, requests)| (format!("loads.{}.requests.{name}", self.name), requests));
+            self.selections().map(|(name, requests)| (format!("loads.{}.requests.{name}", self.name), requests));
         std::iter::once((format!("loads.{}", self.name), &self.total)).chain(named)
     }
 
     /// Removes the largest details.
     pub(super) fn forget_histograms(&mut self) {
-        self.by_name.values_mut().for_each(|requests| requests.latency = Histogram::default());
+        for requests in self.by_name.values_mut().chain(self.by_path.values_mut()) {
+            requests.latency = Histogram::default();
+        }
     }
 }

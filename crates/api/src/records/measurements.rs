@@ -107,7 +107,7 @@ impl Measurements {
     }
 
     fn add_load(&mut self, load: &LoadRecord) {
-        for (prefix, requests) in load.metrics().take(MAX_NAMES + 2) {
+        for (prefix, requests) in load.metrics().take(2 * MAX_NAMES + 2) {
             let (prefix, figures) = (cut(&prefix, 2 * MAX_NAME_BYTES), &requests.figures);
             self.entry(format!("{prefix}.latency")).values.extend(requests.latency.short_values());
             for (name, value) in [("rate", figures.rate(load.seconds)), ("failureRate", figures.failure_rate())] {

@@ -165,6 +165,9 @@ pub struct StepRecord {
     /// Whether the step has a `when` that reads only parameters and is false, so that it isn't part of the run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deselected: bool,
+    /// Whether the step injects a fault that has no `recovery`. Its output `timeToRecover` is then the time until the end of the fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_recovery: bool,
     /// Final state of the step.
     pub state: StepState,
     /// Number of step attempts. Zero if the step never started.

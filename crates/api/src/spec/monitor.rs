@@ -170,7 +170,8 @@ pub struct PodLeaksMonitor {
     #[schemars(length(max = 1024))]
     pub container: Option<String>,
     /// Whether to force garbage collections, which pause the program. The heap of a JVM or of Node.js can't be measured without them.
-    /// Requires the label that allows injections in the namespace. Defaults to true.
+    /// For this, the inspector sends `SIGQUIT` to a JVM and `SIGUSR1` to Node.js. Requires the label that allows injections in the namespace.
+    /// Defaults to true.
     pub force_collections: Option<bool>,
     /// Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
     #[schemars(range(min = 1))]

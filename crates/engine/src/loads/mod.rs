@@ -19,11 +19,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::{DateTime, Utc};
 
-use super::Context;
+use super::{Context, signals};
 use soak_analysis::load::{MAX_NAMES, MAX_THRESHOLDS, OTHER, Tally, Tick};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, Slot, StepState},
+    checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, SentSignal, Slot, StepState},
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -77,6 +77,8 @@ struct Decision<'a, 'c> {
     ticks: Vec<Arc<Tick>>,
     /// Faults that have started in the current section.
     faults: &'a [impact::Fault],
+    /// Signals of inspectors that have failed.
+    signals: &'a [SentSignal],
     /// Phases that have started in the current section.
     phases: &'a [PhaseStatus],
     /// Number of further request names that the run can have.
@@ -157,6 +159,7 @@ fn advance_load<'a>(
         added,
         ticks: Vec::new(),
         faults: &faults,
+        signals: status.alerts.as_ref().map_or(&[], |alerts| &alerts.signals),
         phases: status.current_section.as_ref().map_or(&[], |section| &section.phases),
         free_names,
         free_conditions: MAX_THRESHOLDS.saturating_sub(used_conditions),
@@ -181,11 +184,24 @@ fn advance_load<'a>(
     // A step must see the result first.
     let is_dropped = has_ended && key.is_none();
     load.activation = (!is_dropped).then_some(activation);
+    // A script can exit because of the requests that don't count.
+    let has_only_excused_failures = load.totals.excused.failures > 0 && load.totals.total().failures == 0;
     if let Some(failure) = failure {
         let load = load_plan.name.clone();
         let message = format!("load {load}: {}", failure.message);
         let cause = failure.cause.or(Cause::Load { load });
-        crate::terminate_for(cause, status, Reason::LoadFailed, &message, context);
+        match signals::describe_worst(status) {
+            Some(signal) if has_only_excused_failures => {
+                crate::terminate_for(
+                    Cause::Signal,
+                    status,
+                    Reason::Inconclusive,
+                    &format!("{signal}; {message}"),
+                    context,
+                );
+            }
+            _ => crate::terminate_for(cause, status, Reason::LoadFailed, &message, context),
+        }
     }
     Some(Counted { load: &load_plan.name, results: added, ticks, until: counted_until, is_last: is_dropped })
 }

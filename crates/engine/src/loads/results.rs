@@ -57,10 +57,11 @@ pub(crate) fn variable(plan: &Plan, status: &RunState, section: &SectionStatus) 
             Some(records) => records.iter().find(|record| record.name == *name).cloned(),
             None => status.load(name).map(|load| LoadRecord::new(load, &load.section)),
         };
-        let LoadRecord { total, by_name, seconds, dropped, .. } = record.unwrap_or_default();
-        let by_name: Map<_, _> = by_name.into_iter().map(|(name, it)| (name, figures(&it.figures, seconds))).collect();
-        let mut value = figures(&total.figures, seconds);
-        (value["dropped"], value["byName"]) = (dropped.into(), by_name.into());
+        let record = record.unwrap_or_default();
+        let by_name = record.selections().map(|(name, it)| (name.clone(), figures(&it.figures, record.seconds)));
+        let mut value = figures(&record.total.figures, record.seconds);
+        value["dropped"] = record.dropped.into();
+        value["byName"] = by_name.collect::<Map<_, _>>().into();
         (name.clone(), value)
     };
     plan.loads.iter().map(|load| describe(load)).collect::<Map<_, _>>().into()

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Decision, impact};
-use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause};
+use crate::signals;
+use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause, path_of};
 use soak_api::checkpoint::Worker;
 use soak_plan::{Observations, WorkerState};
 
@@ -29,6 +30,9 @@ pub(super) fn fresh<'a>(worker: &Worker, observations: &'a Observations) -> &'a 
 impl Decision<'_, '_> {
     /// Counts the fresh ticks if they are due, or if they complete the results until `awaited`. Returns the end of the last one.
     pub(super) fn count_ticks(&mut self, awaited: Option<DateTime<Utc>>) -> Option<i64> {
+        if signals::are_pending(self.context) {
+            return None;
+        }
         let awaited = awaited.filter(|at| Some(*at) > self.activation.complete_until);
         let is_complete = awaited.is_some_and(|at| self.has_reported(at));
         if is_complete {
@@ -109,14 +113,19 @@ impl Decision<'_, '_> {
         let warm_up = self.plan.warm_up.as_chrono().num_milliseconds();
         let warm_until = *self.activation.warm_until.get_or_insert(tick.from + warm_up);
 
-        self.note_first_requests(tick);
         self.load.timeline.add(&point);
-        self.load.recent.add(&point);
-        self.added.last_error = tick.error.clone().or(self.added.last_error.take());
-        self.added.last_exception = tick.exception.clone().or(self.added.last_exception.take());
+        let is_excused = point.tally.failures > 0 && self.follows_signal(tick);
+        if !is_excused {
+            self.note_first_requests(tick);
+            self.load.recent.add(&point);
+            self.added.last_error = tick.error.clone().or(self.added.last_error.take());
+            self.added.last_exception = tick.exception.clone().or(self.added.last_exception.take());
+        }
         self.add_warnings(tick);
         if warm_up > 0 && tick.from < warm_until {
             self.added.warm_up = self.added.warm_up.saturating_add(point.tally.requests).saturating_add(requests);
+        } else if is_excused {
+            self.added.excused.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });
         } else {
             self.add_missing(gap);
             if requests > 0 {
@@ -142,6 +151,12 @@ impl Decision<'_, '_> {
                 self.fail(message);
             }
         }
+    }
+
+    /// Returns whether the signal of an inspector can have failed the requests of a tick.
+    fn follows_signal(&self, tick: &Tick) -> bool {
+        let time = |millis| DateTime::from_timestamp_millis(millis).unwrap_or_default();
+        signals::find(self.signals, time(tick.from), time(tick.until)).is_some()
     }
 
     fn add_results(&mut self, tick: &Tick) {
@@ -171,9 +186,12 @@ impl Decision<'_, '_> {
     }
 
     fn add_requests(&mut self, name: &str, tally: &Tally) {
-        let is_known =
-            name == OTHER || self.load.totals.requests.contains_key(name) || self.added.requests.contains_key(name);
-        let name = if is_known || self.free_names > 0 { name } else { OTHER };
+        let has_name = |name: &str| {
+            name == OTHER || self.load.totals.requests.contains_key(name) || self.added.requests.contains_key(name)
+        };
+        let is_known = has_name(name);
+        let without_method = path_of(name).filter(|path| has_name(path));
+        let name = if is_known || self.free_names > 0 { name } else { without_method.unwrap_or(OTHER) };
         self.free_names = self.free_names.saturating_sub(usize::from(!is_known));
         self.added.requests.entry(name.to_owned()).or_default().merge(tally);
     }

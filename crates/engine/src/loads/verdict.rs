@@ -105,7 +105,7 @@ fn name_requests(load: &LoadStatus) -> Vec<String> {
 
 fn describe_problems(plan: &LoadPlan, load: &LoadStatus) -> impl Iterator<Item = String> {
     let results = &load.totals;
-    let cure = match plan.spec.k6 {
+    let fix = match plan.spec.k6 {
         Some(_) => "raise maxVUs in the script".into(),
         None => format!("raise {}.maxInFlight or workers", load.generator),
     };
@@ -113,7 +113,8 @@ fn describe_problems(plan: &LoadPlan, load: &LoadStatus) -> impl Iterator<Item =
     let restart = if plan.spec.script().is_none() { "" } else { "; their script started again" };
     let problems = [
         (results.lost_workers, format!("lost workers ({loss}{restart})")),
-        (results.dropped, format!("dropped ({cure})")),
+        (results.dropped, format!("dropped ({fix})")),
+        (results.excused.failures, "failures after the signal of an inspector don't count".to_owned()),
         (results.late, "late (the workers need more CPU)".to_owned()),
         (results.resent, "sent again (the server had not read them)".to_owned()),
     ];

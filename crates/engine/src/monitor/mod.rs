@@ -19,7 +19,7 @@ use chrono::{DateTime, SubsecRound, Utc};
 use serde_json::json;
 
 use super::Context;
-use crate::{faults, roles, time::outages};
+use crate::{faults, roles, signals, time::outages, verdict::checks::leaks};
 use freshness::request_evaluation;
 use gaps::{add_failed_time, failing_since, measure_downtime};
 use soak_api::{
@@ -99,19 +99,48 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     for (monitor, observation) in observed.clone() {
         update_alerts(monitor, observation, &status.roles, &mut alerts, context);
     }
-    let aborting =
-        alerts.items.iter().find(|alert| alert.state == AlertState::Firing && alert.policy == AlertPolicy::Abort);
+    let now = context.now;
+    let sent = [&context.observations.signals[..], &alerts.signals].concat();
+    let counts = |alert: &&Alert| signals::find_for_alert(plan, &sent, alert, now).is_none();
+    let mut firing = alerts.items.iter().filter(|alert| alert.state == AlertState::Firing).filter(counts);
+    let aborting = firing.find(|alert| alert.policy == AlertPolicy::Abort);
     if let Some(alert) = aborting
         && status.termination.is_none()
     {
         crate::terminate_for(as_cause(alert), status, Reason::Aborted, &describe_alert(alert), context);
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
-    for (monitor, observation) in observed.filter(|(_, it)| !it.ended_conditions.is_empty()) {
+    for (monitor, observation) in observed.clone().filter(|(_, it)| !it.ended_conditions.is_empty()) {
         update_alerts(monitor, observation, &status.roles, &mut alerts, context);
+    }
+    let failing = alerts.items.iter().filter(|alert| alert.policy == AlertPolicy::FailRun && alert.fired_at.is_some());
+    if alerts.failure.is_none()
+        && let Some(alert) = failing.filter(counts).min_by_key(|alert| alert.fired_at)
+    {
+        alerts.failure = Some(describe_alert(alert));
+        alerts.failure_cause = as_cause(alert);
+    }
+    for (monitor, observation) in observed {
+        note_obstacle(monitor, observation, &mut alerts, context);
     }
     update_summary(&mut alerts);
     status.alerts = Some(alerts);
+    signals::store(status, context);
+}
+
+/// Tells the user at once, and only once, that a `podLeaks` monitor can't measure a resource.
+fn note_obstacle(
+    monitor: &MonitorPlan,
+    observation: &MonitorObservation,
+    alerts: &mut Alerts,
+    context: &mut Context<'_>,
+) {
+    let is_known = alerts.monitors.iter().any(|it| it.name == monitor.name && it.obstacle.is_some());
+    if !is_known && let Some(obstacle) = leaks::find_obstacle(monitor, observation) {
+        let message = text::cut(&format!("Monitor {} has {obstacle}", monitor.name), 2 * text::MESSAGE);
+        context.emit_event(ObjectEventType::Warning, event::MEASUREMENT_IMPOSSIBLE, &message);
+        monitor_status(alerts, &monitor.name).obstacle = Some(message);
+    }
 }
 
 fn update_alerts(
@@ -313,10 +342,6 @@ fn resolve_alert(alert: &mut Alert, context: &mut Context<'_>) {
 
 fn record_firing(alert: &Alert, alerts: &mut Alerts, context: &mut Context<'_>) {
     context.emit_event(ObjectEventType::Warning, event::ALERT_FIRING, describe_alert(alert));
-    if alert.policy == AlertPolicy::FailRun && alerts.failure.is_none() {
-        alerts.failure = Some(describe_alert(alert));
-        alerts.failure_cause = as_cause(alert);
-    }
     let monitor = monitor_status(alerts, &alert.monitor);
     monitor.fired = monitor.fired.saturating_add(1);
 }
@@ -409,10 +434,14 @@ pub(super) fn cycle_failure(
     now: DateTime<Utc>,
 ) -> Option<Failure> {
     let alerts = status.alerts.as_ref().filter(|_| section.section == SectionKind::Cycle)?;
-    let alert = alerts
-        .items
-        .iter()
-        .find(|alert| policies.contains(&alert.policy) && was_firing_during(alert, section.started_at, now))?;
+    let has_fired =
+        |alert: &&Alert| policies.contains(&alert.policy) && was_firing_during(alert, section.started_at, now);
+    let fired = alerts.items.iter().filter(has_fired);
+    let with_signals = fired.map(|alert| (alert, signals::find_for_alert(plan, &alerts.signals, alert, now)));
+    let (alert, signal) = with_signals.min_by_key(|(_, signal)| signal.is_some())?;
+    if let Some(signal) = signal {
+        return Some(signals::excuse(signal, &describe_alert(alert)));
+    }
     Some(Failure {
         reason: Reason::AlertFiring,
         message: text::cut(&describe_alert(alert), text::MESSAGE),

@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{hold, objects, records};
-use crate::{Context, loads, monitor, set_condition, verdict};
+use crate::{Context, loads, monitor, set_condition, signals, verdict};
 use soak_api::{
     ConditionStatus, Reason, RunState,
     checkpoint::{ClusterStatus, RunPhase, SectionKind, SectionStatus, StepState},
@@ -123,7 +123,11 @@ fn reason_and_message(plan: Option<&Plan>, status: &RunState, context: &Context<
         },
         _ => {
             let deletion = objects::describe_slow_deletion(status, context);
-            (Reason::Running, deletion.unwrap_or_else(|| describe_activity(plan, status, context.observations)))
+            let activity = deletion.unwrap_or_else(|| describe_activity(plan, status, context.observations));
+            let obstacle = signals::describe_worst(status).map(|signal| format!("The run can't succeed: {signal}"));
+            let obstacle = obstacle.or_else(|| status.monitors().iter().find_map(|monitor| monitor.obstacle.clone()));
+            let parts: Vec<String> = [activity].into_iter().chain(obstacle).filter(|it| !it.is_empty()).collect();
+            (Reason::Running, text::cut(&parts.join(". "), 1_024))
         }
     }
 }

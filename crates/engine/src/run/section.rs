@@ -6,6 +6,7 @@ use super::{hold, objects, phase, records, step};
 use crate::{
     Context, SectionContext, backoff, faults, loads, monitor,
     run::totals,
+    signals,
     time::{delays, outages},
 };
 use soak_api::{
@@ -155,6 +156,9 @@ fn advance_phases(
     }
     let following = plans.iter().skip_while(|plan| plan.name != phase_plan.name).skip(1);
     let is_last = following.clone().all(|next| next.finally);
+    if (is_last || outcome != Outcome::Succeeded) && signals::are_pending(context) {
+        return;
+    }
     // Monitors must see the result of the last step before the cycle ends, and before objects are deleted.
     if outcome == Outcome::Succeeded
         && (is_last || status.tracked_objects.iter().any(|object| object.delete_after == DeleteAfter::Phase))
@@ -249,6 +253,10 @@ fn stop_reason(
 /// Finishes a section. `section.failure` contains the first failure of its phases.
 fn finish(section: &mut SectionStatus, plan: &Plan, status: &RunState, context: &mut Context<'_>) {
     let failure = section.failure.take().map(|it| Failure { injection: faults::explain(plan, section, &it), ..it });
+    let failure = failure.map(|failure| match signals::find_for_section(status.signals(), section) {
+        Some(signal) if !is_interruption(&failure) => signals::excuse(signal, &failure.message),
+        _ => failure,
+    });
     let alert = |policies: &[AlertPolicy]| monitor::cycle_failure(plan, section, status, policies, context.now);
     let failure = match failure {
         // An alert has failed the cycle, even if the run was interrupted after that.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use crate::{
     Context, faults, monitor, roles,
     run::hold,
+    signals,
     verdict::{self, checks},
 };
 use chrono::{DateTime, Utc};
@@ -32,13 +33,15 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
             status.setup_steps = steps.map(keep_readable_fields).collect();
             if !status.setup_completed && status.termination.is_none() {
                 let failure = section.failure.unwrap_or_default();
-                crate::terminate_for(
-                    *failure.cause,
-                    status,
-                    Reason::SetupFailed,
-                    &format!("the setup failed: {}: {}", failure.reason, failure.message),
-                    context,
-                );
+                let mut reason = Reason::SetupFailed;
+                let mut message = format!("the setup failed: {}: {}", failure.reason, failure.message);
+                if failure.reason == Reason::DisturbedByInspector
+                    && let Some(signal) = signals::describe_worst(status)
+                {
+                    reason = Reason::Inconclusive;
+                    message = format!("{signal}; {message}");
+                }
+                crate::terminate_for(*failure.cause, status, reason, &message, context);
             }
         }
         SectionKind::Cleanup => {

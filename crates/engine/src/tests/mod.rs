@@ -16,6 +16,7 @@ mod object_store;
 mod plans;
 mod properties;
 mod setup;
+mod signals;
 mod steps;
 mod time;
 mod verdict;

@@ -133,6 +133,7 @@ pub struct World {
     pub workers: BTreeMap<u32, Worker>,
     /// Time in which the requests of workers fail.
     pub downtime: Option<Range<DateTime<Utc>>>,
+    pub signals: Vec<soak_api::checkpoint::SentSignal>,
     /// Returns the milliseconds that a request takes, from the number of its tick and its number in the tick.
     pub latency: fn(u64, u64) -> u64,
     /// The search for all states clones the simulation, but never the plan.
@@ -194,6 +195,7 @@ impl World {
             monitors: BTreeMap::new(),
             workers: BTreeMap::new(),
             downtime: None,
+            signals: Vec::new(),
             latency: |_, request| 10 * request,
             plan,
             started_with: None,
@@ -303,6 +305,7 @@ impl World {
         };
         let arrived = |record: &RecordRef| self.records.contains(&(record.section, record.cycle, status.attempt));
         Observations {
+            signals: self.signals.clone(),
             since: self.restarted_at,
             outdated_steps: self.outdated_steps.clone(),
             outages: self.outages.clone().and(&self.interrupted_at.map(|at| at..at).into_iter().collect()),

@@ -5,7 +5,7 @@
 pub(crate) mod checks;
 
 use super::{loads, monitor};
-use crate::faults;
+use crate::{faults, signals};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,
@@ -116,7 +116,7 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
             }
         });
     let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
-    let conclusion = apply_checks(reason, message, status);
+    let conclusion = apply_signals(apply_checks(reason, message, status), status);
     let has_failed = matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
     match loads::find_unjudged_failure(plan, status).filter(|_| !has_failed) {
         Some(loads::Unjudged { load, message }) => Conclusion {
@@ -125,6 +125,19 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
             cause: Cause::FailedRequests { load },
         },
         None => conclusion,
+    }
+}
+
+/// Prevents the success of a run in which the signal of an inspector has failed.
+fn apply_signals(conclusion: Conclusion, status: &RunState) -> Conclusion {
+    let Some(signal) = signals::describe_worst(status) else { return conclusion };
+    if matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError) {
+        return Conclusion { message: format!("{}; {signal}", conclusion.message), ..conclusion };
+    }
+    Conclusion {
+        reason: Reason::Inconclusive,
+        message: format!("{signal}; {}", conclusion.message),
+        cause: Cause::Signal,
     }
 }
 

@@ -1,13 +1,17 @@
 //! Processes of the target container, from `/proc`.
 
-use std::{fmt, fs, io, path::PathBuf, str::FromStr, thread};
+use std::{fmt, fs, io, path::PathBuf, str::FromStr, thread, time::Duration};
 
 use rustix::{
     process::{Gid, Pid, Signal, Uid, getegid, geteuid, kill_process},
     thread::{set_thread_res_gid, set_thread_res_uid},
+    time::{ClockId, clock_gettime},
 };
 
 use crate::{ExitStatus, process_scope::strip_runtime};
+
+/// Length of the unit of times in `/proc`, which is the same on all supported architectures.
+const TICK_MILLISECONDS: u64 = 10;
 
 /// IDs of a user and a group. The kernel shows the details of a process only to the same ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -104,12 +108,27 @@ impl Process {
             .find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
     }
 
+    /// Returns the time since the process has started.
+    pub(super) fn age(&self) -> Option<Duration> {
+        let status = soak_api::limits::text(fs::read(self.path("stat")).ok()?);
+        // The name can have spaces. The start is the twentieth field after it.
+        let ticks: u64 = status.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse().ok()?;
+        // Sandboxes and lxcfs give a container its own `/proc/uptime`, but not its own clock.
+        let since_boot = Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?;
+        since_boot.checked_sub(Duration::from_millis(ticks.checked_mul(TICK_MILLISECONDS)?))
+    }
+
+    /// Returns whether the process has a handler for a signal.
+    pub(super) const fn handles(&self, signal: Signal) -> bool {
+        self.handled_signals >> (signal.as_raw() - 1) & 1 == 1
+    }
+
     /// Sends a signal, unless the process has no handler for it. Such a signal would end the process.
     pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
-        let is_handled = self.handled_signals >> (signal.as_raw() - 1) & 1 == 1;
-        let pid = self.pid.try_into().ok().and_then(Pid::from_raw).filter(|_| is_handled);
-        let pid = pid
-            .ok_or_else(|| io::Error::other(format!("{} doesn't handle the signal {}", self.name, signal.as_raw())))?;
+        if !self.handles(signal) {
+            return Err(io::Error::other(format!("{} doesn't handle the signal {}", self.name, signal.as_raw())));
+        }
+        let pid = self.pid.try_into().ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
         self.user.run(|| Ok(kill_process(pid, signal)?))
     }
 }
@@ -165,6 +184,7 @@ mod tests {
         let process =
             Process::parse(child.id(), &fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap()).unwrap();
         assert_eq!((process.user, process.threads), (User::current(), 1));
+        assert!(process.age().is_some(), "the clock of the start differs");
         assert!(process.signal(Signal::USR1).unwrap_err().to_string().contains("doesn't handle"));
         child.kill().unwrap();
         assert_eq!(std::os::unix::process::ExitStatusExt::signal(&child.wait().unwrap()), Some(9));

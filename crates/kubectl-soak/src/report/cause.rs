@@ -1,14 +1,14 @@
 //! Failed checks and groups of failures in the order of their importance, each as one sentence with its counts.
 
 use super::{
-    FailureGroup, FaultSummary, Report, RunRecords, failures,
+    FailureGroup, FaultSummary, Report, RunRecords, collections, failures,
     format::{self, count, counted},
 };
 use soak_analysis::load::cause;
 use soak_api::{
     Reason,
     checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
-    records::{CycleRecord, LoadRecord, MatchedLine, MonitorRecord, NO_WORK, WORKING_SET, only_watches},
+    records::{CycleRecord, Figures, LoadRecord, MatchedLine, MonitorRecord, NO_WORK, WORKING_SET, only_watches},
     spec::criteria::Statistic,
     text,
 };
@@ -34,13 +34,16 @@ pub(super) enum Subject<'a> {
 pub(super) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Problem<'a>> {
     let checks = report.checks.iter().filter(|check| check.status.outcome == Outcome::Failed);
     let checks = checks.map(|check| Problem {
-        sentence: sentence(&describe_check(report, run, check)),
+        sentence: with_clause(&describe_check(report, run, check), collections::explain_check(run, &check.evidence)),
         subject: Subject::Check(check),
     });
     let groups = report.failures.iter().take(MAX_GROUPS).map(|group| {
         let sections = failures::sections_of(run, group);
         Problem {
-            sentence: sentence(&describe_group(report, run, group, &sections)),
+            sentence: with_clause(
+                &describe_group(report, run, group, &sections),
+                collections::explain_sections(&sections),
+            ),
             subject: Subject::Group(group, sections),
         }
     });
@@ -80,7 +83,12 @@ pub(super) fn first_sentence(report: &Report, run: &RunRecords) -> String {
             .into_iter()
             .next()
             .map_or_else(|| sentence(&verdict.message), |problem| problem.sentence),
-        RunPhase::Inconclusive if let Some(check) = only_open_leak(report) => sentence(&check.status.message),
+        RunPhase::Inconclusive
+            if verdict.cause != Cause::Signal
+                && let Some(check) = only_open_leak(report) =>
+        {
+            sentence(&check.status.message)
+        }
         _ => return sentence(&verdict.message),
     };
     if report.loads.is_empty() && tests_no_work(run) {
@@ -92,6 +100,10 @@ pub(super) fn first_sentence(report: &Report, run: &RunRecords) -> String {
 /// Adds a clause to a sentence.
 pub(super) fn extend(start: &str, clause: &str) -> String {
     sentence(&format!("{}; {clause}", start.trim_end_matches('.')))
+}
+
+pub(super) fn with_clause(start: &str, clause: Option<String>) -> String {
+    clause.map_or_else(|| sentence(start), |clause| extend(start, &clause))
 }
 
 fn tests_no_work(run: &RunRecords) -> bool {
@@ -173,7 +185,7 @@ fn describe_check(report: &Report, run: &RunRecords, CheckResult { status, evide
     }
     let described = exceeded(evidence).filter(|_| !evidence.is_partial()).and_then(|(value, max)| {
         match (evidence.statistic?, load_of(report, &evidence.metric)) {
-            (Statistic::FailureRate, Some((load, ""))) => Some(describe_errors(load, value, max)),
+            (Statistic::FailureRate, Some((load, ""))) => Some(describe_errors(report, load, value, max)),
             (Statistic::GrowthPerHour, None) => describe_leak(report, run, evidence, value, max),
             _ => describe_matches(run, evidence),
         }
@@ -192,18 +204,30 @@ fn describe_matches(run: &RunRecords, evidence: &Evidence) -> Option<String> {
     Some(format!("{} ({})", describe_line(monitor.lines.first()?), counted(count_matches(monitor), "matching line")))
 }
 
-fn describe_errors(load: &LoadRecord, share: f64, max: f64) -> String {
-    let (requests, failures) = (load.total.figures.requests, load.total.figures.failures);
-    let mut phases: Vec<(&String, &u64)> = load.failures_by_phase.iter().collect();
-    phases.sort_by_key(|(_, failures)| std::cmp::Reverse(**failures));
-    let phases = match phases[..] {
+/// Says when the requests of a load have failed. The faults explain more than the phases, if most failures belong to them.
+fn describe_times(report: &Report, load: &LoadRecord) -> String {
+    let failures = load.total.figures.failures;
+    let faults = report.loads.iter().filter(|it| it.results.name == load.name).flat_map(|it| &it.faults);
+    let faults = faults.filter(|fault| fault.failed_requests > 0);
+    let mut times: Vec<(String, u64)> =
+        faults.map(|it| (format!("the fault {}", it.worst.step), it.failed_requests)).collect();
+    if times.iter().fold(0_u64, |sum, (_, count)| sum.saturating_add(*count)) <= failures / 2 {
+        times = load.failures_by_phase.clone().into_iter().collect();
+    }
+    times.sort_by_key(|(_, failures)| std::cmp::Reverse(*failures));
+    match &times[..] {
         [] => String::new(),
-        [(phase, all)] if *all == failures => format!(", all during {phase}"),
+        [(time, all)] if *all == failures => format!(", all during {time}"),
         _ => {
-            let parts = phases.iter().take(2).map(|(phase, failures)| format!("{} during {phase}", count(**failures)));
+            let parts = times.iter().take(2).map(|(time, failures)| format!("{} during {time}", count(*failures)));
             format!(", {}", parts.collect::<Vec<_>>().join(" and "))
         }
-    };
+    }
+}
+
+fn describe_errors(report: &Report, load: &LoadRecord, share: f64, max: f64) -> String {
+    let Figures { requests, failures, .. } = load.total.figures;
+    let times = describe_times(report, load);
     let cause = load.total.causes.iter().max_by_key(|(_, count)| **count);
     let cause = cause.map(|(cause, count)| {
         let exception = load.last_exception.as_ref().filter(|_| cause == cause::EXCEPTION);
@@ -213,7 +237,7 @@ fn describe_errors(load: &LoadRecord, share: f64, max: f64) -> String {
     });
     let [share, max] = [share, max].map(|share| format::value(share, "%"));
     format!(
-        "{} of {} failed ({share}, limit {max}){phases}{}",
+        "{} of {} failed ({share}, limit {max}){times}{}",
         count(failures),
         counted(requests, "request"),
         cause.unwrap_or_default()

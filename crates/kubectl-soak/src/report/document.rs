@@ -61,12 +61,25 @@ pub struct DriftReport {
     pub per_hour: Option<Estimate>,
     /// Length of the last part of the run, in which `perHour` was measured. Unset for the whole run.
     pub hours: Option<f64>,
+    /// Length of the whole series.
+    pub observed_hours: Option<f64>,
+    /// Step that explains the change, so that `perHour` predicts nothing.
+    pub step: Option<LevelStep>,
     /// Change over the whole run or over `hours`, as a fraction of the mean.
     pub growth: Option<f64>,
     /// P-value of the drift.
     pub p_value: Option<f64>,
     /// P-value after correction for the number of metrics.
     pub adjusted: Option<f64>,
+}
+
+/// Sudden change from one level to another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct LevelStep {
+    /// Value before the step.
+    pub before: f64,
+    /// Value after the step.
+    pub after: f64,
 }
 
 /// Statistics of one metric. If records were deleted, they come from the summary, and have no intervals and no outliers.
@@ -334,6 +347,9 @@ pub struct FaultSummary {
     pub other_cycles: u32,
     /// Number of those cycles that failed.
     pub other_failed_cycles: u32,
+    /// Whether the times to recover show only the end of the fault: the injection has no `recovery`, or most requests still failed after it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_recovery: bool,
     /// Median time to recover.
     pub median_recovery_seconds: Option<f64>,
     /// Maximum time to recover.

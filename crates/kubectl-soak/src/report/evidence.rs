@@ -41,7 +41,8 @@ pub(crate) fn blocks(evidence: Option<&EvidenceRecord>, monitors: &[MonitorRecor
     blocks
 }
 
-fn describe_pod(PodRecord { name, node, state, ready, containers }: &PodRecord) -> Vec<String> {
+fn describe_pod(PodRecord { name, at, node, state, ready, containers, uid: _ }: &PodRecord) -> Vec<String> {
+    let name = at.map_or_else(|| name.clone(), |at| format!("{name} (at {})", time(at)));
     let node = if node.is_empty() { String::new() } else { format!(", on {node}") };
     let pod = format!("{name}: {state}, {}{node}", if *ready { "ready" } else { "not ready" });
     let containers =

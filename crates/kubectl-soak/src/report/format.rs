@@ -132,13 +132,15 @@ pub(super) fn fault_table(report: &Report) -> Table {
             .flat_map(|load| &load.faults)
             .filter(|it| (&it.worst.phase, &it.worst.step) == (phase, step));
         let worst = effects.max_by_key(|it| it.failed_requests);
+        let recovery =
+            |seconds: Option<f64>| if fault.lacks_recovery { NONE.to_owned() } else { or_none(seconds.map(duration)) };
         let cells =
             [
                 share(*failed_cycles, *cycles),
                 share(fault.other_failed_cycles, fault.other_cycles),
-                or_none(fault.median_recovery_seconds.map(duration)),
-                or_none(fault.median_after_revert_seconds.map(duration)),
-                or_none(fault.max_recovery_seconds.map(duration)),
+                recovery(fault.median_recovery_seconds),
+                recovery(fault.median_after_revert_seconds),
+                recovery(fault.max_recovery_seconds),
                 or_none((!report.loads.is_empty()).then(|| count(*failed_requests))),
                 or_none(worst.filter(|it| it.failed_requests > 0).map(|it| duration(it.longest_failing_seconds))),
                 or_none(worst.map(|it| {
@@ -257,15 +259,39 @@ pub fn describe_drift(drift: &DriftReport, unit: &str) -> Option<String> {
         DriftDirection::Falling => "falls",
         DriftDirection::Settled | DriftDirection::NotDetected | DriftDirection::InsufficientData => return None,
     };
+    if let Some(step) = drift.step {
+        return Some(format!("{verb} in one step, from {} to {}", value(step.before, unit), value(step.after, unit)));
+    }
     let slope = drift.per_hour?;
+    if let Some(hours) = find_short_period(drift) {
+        return Some(format!(
+            "{verb} by {} within {}",
+            value(slope.value.abs() * hours, unit),
+            duration(hours * 3_600.0)
+        ));
+    }
     let period = if drift.hours.is_some() { period(drift) } else { " over the run".into() };
     let growth = drift.growth.map(|share| format!(", {}", signed_percent(share))).unwrap_or_default();
     Some(format!("{verb} by {} per hour ({}){growth}{period}", value(slope.value.abs(), unit), interval(&slope, unit)))
 }
 
+/// Returns the hours in which a drift was measured, if they are too few for a rate per hour.
+fn find_short_period(drift: &DriftReport) -> Option<f64> {
+    const MIN_HOURS: f64 = 0.25;
+    drift.hours.or(drift.observed_hours).filter(|hours| *hours < MIN_HOURS)
+}
+
 /// Formats the drift of a metric for a table.
 pub fn drift(metric: &MetricReport) -> String {
+    if let Some(step) = metric.drift.step {
+        return format!("{} in one step", signed(step.after - step.before, &metric.unit));
+    }
     match (metric.drift.direction, metric.drift.per_hour) {
+        (DriftDirection::Rising | DriftDirection::Falling, Some(slope))
+            if let Some(hours) = find_short_period(&metric.drift) =>
+        {
+            format!("{} within {}", signed(slope.value * hours, &metric.unit), duration(hours * 3_600.0))
+        }
         (DriftDirection::Rising | DriftDirection::Falling, Some(slope)) => {
             format!("{} per hour{}", signed(slope.value, &metric.unit), period(&metric.drift))
         }

@@ -3,8 +3,9 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    RunRecords,
+    RunRecords, cause,
     charts::phases,
+    collections,
     document::{BadPeriod, Decay, LoadReport, Report},
     format,
     statistics::describe_drift,
@@ -128,7 +129,9 @@ pub(super) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
         };
         if let Some(period) = slow_period.filter(|_| !has_failed_window(&latency)) {
             let subject = format!("The {} of the load {name}", label(period.statistic));
-            found.push(describe_period(&subject, &period, "s", find_fault(run, period.time)));
+            let description = describe_period(&subject, &period, "s", find_fault(run, period.time));
+            let collection = collections::explain(run.sections(), &[period.time], period.worst / 2.0);
+            found.push(cause::with_clause(&description, collection));
         }
         // The faults have their own counts of failed requests.
         if let Some(period) = failing_period
@@ -201,6 +204,16 @@ mod tests {
             }
             assert_eq!((find_decay(&slow, 0.05), find_failing_period(&slow)), (None, None));
         }
+    }
+
+    #[test]
+    fn step_is_named_and_short_rise_is_not_extrapolated() {
+        let describe = |load: &LoadRecord| format::describe_drift(&find_decay(load, 0.05).unwrap().drift, "s").unwrap();
+        let step = describe(&load(1, |hour| Some(if hour < 0.7 { 30.0 } else { 5_000.0 })));
+        assert!(step.starts_with("rises in one step, from "), "{step}");
+        let mut short = load(1, |hour| Some(40.0 + 2_000.0 * hour));
+        short.timeline.truncate(30);
+        assert!(!describe(&short).contains("per hour"), "{}", describe(&short));
     }
 
     #[test]

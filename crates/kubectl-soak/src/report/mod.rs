@@ -7,6 +7,7 @@
 
 mod cause;
 pub(crate) mod charts;
+mod collections;
 mod document;
 pub(crate) mod evidence;
 mod failures;

@@ -74,6 +74,13 @@ pub(super) fn describe_drift(found: &Drift) -> DriftReport {
         },
         per_hour: found.slope.map(|slope| estimate(&slope)),
         hours: found.duration,
+        observed_hours: found.slope.map(|_| found.span),
+        step: match found.direction {
+            Direction::Rising | Direction::Falling => {
+                found.step.map(|(before, after)| super::document::LevelStep { before, after })
+            }
+            _ => None,
+        },
         growth: found.growth,
         p_value: found.p_value,
         adjusted: found.adjusted,

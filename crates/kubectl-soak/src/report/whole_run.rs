@@ -72,12 +72,24 @@ pub(super) fn faults(run: &RunRecords, report: &Report) -> Vec<FaultSummary> {
             counts: counts.clone(),
             other_cycles: ended.saturating_sub(counts.cycles),
             other_failed_cycles: failed.saturating_sub(counts.failed_cycles),
+            lacks_recovery: lacks_recovery(run, counts),
             median_recovery_seconds: recovery.map(|metric| metric.p50.value),
             max_recovery_seconds: recovery.map(|metric| metric.max),
             median_after_revert_seconds: median_after_revert(run, counts),
         }
     };
     history.faults.iter().map(describe).collect()
+}
+
+/// Returns whether a fault has waited for no recovery, or whether a load has mostly failed after it.
+fn lacks_recovery(run: &RunRecords, fault: &FaultCounts) -> bool {
+    let phases = run.cycles.iter().flat_map(|cycle| &cycle.phases).filter(|phase| phase.name == fault.phase);
+    let is_unchecked =
+        phases.flat_map(|phase| &phase.steps).any(|step| step.name == fault.step && step.ignores_recovery);
+    let impacts = run.cycles.iter().flat_map(|cycle| &cycle.loads).flat_map(|load| &load.faults);
+    let mut own = impacts.filter(|impact| impact.phase == fault.phase && impact.step == fault.step);
+    // Failures that end leave ten seconds of successes.
+    is_unchecked || own.any(|impact| impact.after.failure_rate().is_some_and(|rate| rate > 0.9))
 }
 
 /// Returns the median time from the revert of a fault to the recovery.

@@ -11,7 +11,7 @@ use crate::{
     recorder::Failure,
     stop::elapsed_before,
 };
-use soak_analysis::load::{Warning, cause};
+use soak_analysis::load::{Warning, cause, with_method};
 
 const PLUGIN: &str = include_str!("soak_plugin.py");
 
@@ -30,15 +30,10 @@ const CAUSES: [(&str, &str); 11] = [
     ("CatchResponseError", cause::UNEXPECTED_RESPONSE),
 ];
 
-/// Methods that are part of the name of a request, so that a broken POST doesn't hide behind the GET of the same path.
-const NAMED_METHODS: [&str; 6] = ["POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"];
-
 pub(crate) struct Locust {
     program: String,
     arguments: Vec<String>,
     settings: Settings,
-    /// Request names that checks read.
-    checked_names: Vec<String>,
 }
 
 /// Settings of the plugin.
@@ -96,19 +91,13 @@ impl Locust {
             is_judged: config.is_judged,
             elapsed_seconds: if config.repeats { 0.0 } else { elapsed_before(config).as_secs_f64() },
         };
-        Ok(Self { program: script.program.clone(), arguments, settings, checked_names: config.names.clone() })
+        Ok(Self { program: script.program.clone(), arguments, settings })
     }
+}
 
-    /// Returns the name of a request. A check that reads a path keeps all its methods.
-    fn name<'a>(&self, method: &str, name: &'a str) -> Cow<'a, str> {
-        let name = request_name(name);
-        let has_method = name.starts_with('/') && NAMED_METHODS.contains(&method);
-        if has_method && !self.checked_names.iter().any(|it| *it == name) {
-            format!("{method} {name}").into()
-        } else {
-            name
-        }
-    }
+fn name_with_method<'a>(method: &str, name: &'a str) -> Cow<'a, str> {
+    let name = request_name(name);
+    with_method(method, &name).map_or(name, Cow::Owned)
 }
 
 impl Tool for Locust {
@@ -145,7 +134,7 @@ impl Tool for Locust {
                 });
                 count();
                 let latency = Duration::try_from_secs_f64(milliseconds / 1e3).unwrap_or_default();
-                samples.request(&self.name(&method, &name), latency, failure.as_ref());
+                samples.request(&name_with_method(&method, &name), latency, failure.as_ref());
             }
         }
     }

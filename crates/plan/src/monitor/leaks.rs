@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{Inspection, Quantity},
+    checkpoint::{GapCause, Inspection, Quantity},
     records::Collection,
     spec::monitor::{MAX_GAUGES, PodLeaksMonitor},
 };
@@ -67,10 +67,18 @@ pub struct Inspections {
 }
 
 impl Inspections {
-    /// Replaces the inspections with newer ones, and adds their collections.
-    pub fn update(&mut self, new: Self) {
-        (self.latest, self.values, self.skipped_pods) = (new.latest, new.values, new.skipped_pods);
-        self.collections.extend(new.collections);
-        self.collections.drain(..self.collections.len().saturating_sub(MAX_COLLECTIONS));
+    /// Replaces the inspections with newer ones, and adds their collections. Returns whether more measurements are impossible.
+    pub fn update(&mut self, new: Self) -> bool {
+        let has_new_obstacle = new.count_obstacles() > self.count_obstacles();
+        let mut collections = std::mem::take(&mut self.collections);
+        collections.extend(new.collections);
+        collections.drain(..collections.len().saturating_sub(MAX_COLLECTIONS));
+        *self = Self { collections, ..new };
+        has_new_obstacle
+    }
+
+    fn count_obstacles(&self) -> usize {
+        let gaps = self.latest.iter().flat_map(|it| &it.profiles).filter_map(|profile| profile.gap.as_ref());
+        gaps.filter(|gap| gap.cause == GapCause::Impossible).count()
     }
 }

@@ -87,6 +87,11 @@ impl Source {
         matches!(self, Self::PodUsage(_) | Self::PodLeaks(_))
     }
 
+    /// Returns whether each subject of the source is a pod.
+    pub const fn selects_pods(&self) -> bool {
+        self.has_resources() || matches!(self, Self::PodHealth(_) | Self::PodLogs(_))
+    }
+
     /// Returns the fields that can contain `${...}`.
     pub fn fields(&self) -> Value {
         match self {

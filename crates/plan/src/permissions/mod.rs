@@ -65,6 +65,9 @@ pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
             collector.necessity = Necessity::Optional("the records lack the states and logs of the pods");
             collector.add(&["list"], &Objects::pods(&namespace));
             collector.add(&["get"], &Objects::pods(&namespace).subresource("log"));
+            collector.necessity =
+                Necessity::Optional("the records lack pods that were deleted before a failure showed");
+            collector.add(&["watch"], &Objects::pods(&namespace));
             collector.necessity = Necessity::Optional("the records lack the events of the pods");
             collector.add(&["list"], &Objects::of("v1", "Event").in_namespace(&namespace));
         }
@@ -138,6 +141,12 @@ fn add_monitor(collector: &mut Collector<'_>, monitor: &MonitorPlan) {
             collector.add(WATCH, &pods);
             collector.add(&["get"], &pods.subresource("log"));
             collector.add(&["patch"], &pods.subresource("ephemeralcontainers"));
+            let services = Objects::of("v1", "Service").in_namespace(&fields["namespace"]);
+            collector.add_as(
+                Necessity::Optional("leaked sockets have addresses instead of names"),
+                &["list"],
+                &services,
+            );
         }
         Source::PodLogs(_) => {
             collector.add(WATCH, &pods);

@@ -127,6 +127,7 @@ fn monitors_baselines_snapshots_and_secrets_count() {
         "Required get Pod log",
         "Optional list Pod",
         "Optional get Pod log",
+        "Optional watch Pod",
         "Optional list Event",
         "Optional get Deployment shop",
         "Expected get,list SoakRun",

@@ -8,7 +8,9 @@ use crate::monitor::MonitorObservation;
 use soak_analysis::load::Tick;
 use soak_api::{
     Reason,
-    checkpoint::{BaselineData, FailedPods, Failure, OutputValue, RecordRef, SavedPod, SectionKind, is_same_cluster},
+    checkpoint::{
+        BaselineData, FailedPods, Failure, OutputValue, RecordRef, SavedPod, SectionKind, SentSignal, is_same_cluster,
+    },
     outages::Outages,
 };
 
@@ -27,6 +29,8 @@ pub struct StepResult {
     pub outputs: BTreeMap<String, OutputValue>,
     /// Whether the step wrote what looks like further outputs, but they can't be read.
     pub has_unread_outputs: bool,
+    /// Words in lowercase that the step wrote with what can be a value.
+    pub mentioned_names: std::collections::BTreeSet<String>,
     pub exit_code: Option<i32>,
     /// Time at which the step started to run, if the cluster reports it.
     pub running_at: Option<DateTime<Utc>>,
@@ -243,6 +247,8 @@ pub struct Observations {
     pub mutex: MutexObservation,
     /// Monitors that were evaluated, by name.
     pub monitors: BTreeMap<String, MonitorObservation>,
+    /// Signals of inspectors that have opened nothing so far.
+    pub signals: Vec<SentSignal>,
     /// Workers of loads that the operator follows, by their number.
     pub workers: BTreeMap<u32, WorkerObservation>,
     /// IDs of the notifications that the receiver has accepted or rejected.

@@ -60,8 +60,14 @@ pub fn is_outage(reason: &Reason) -> bool {
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [Reason; 5] =
-    [Reason::NoEffect, Reason::Aborted, Reason::Deleted, Reason::SpecChanged, Reason::AllStepsSkipped];
+const INTERRUPTED: [Reason; 6] = [
+    Reason::NoEffect,
+    Reason::Aborted,
+    Reason::Deleted,
+    Reason::SpecChanged,
+    Reason::AllStepsSkipped,
+    Reason::DisturbedByInspector,
+];
 
 /// Returns whether a section or phase was interrupted or has tested nothing, so that it says nothing about the system under test.
 ///

@@ -239,7 +239,19 @@ impl Plan {
             memory,
             monitor_memory,
         };
-        loads::check_names(&plan).map(|()| plan.with_default_timeouts())
+        loads::check_names(&plan).map(|()| plan.with_default_timeouts().with_checked_outputs())
+    }
+
+    fn with_checked_outputs(mut self) -> Self {
+        for metric in self.criteria.checks.iter().flat_map(|check| check.per.iter().chain([&check.metric])) {
+            let MetricSource::Output { step: selector, name } = &metric.source else { continue };
+            for step in self.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
+                if MetricSource::selects(selector, &step.path) && !step.checked_outputs.contains(name) {
+                    step.checked_outputs.push(name.clone());
+                }
+            }
+        }
+        self
     }
 
     fn with_default_timeouts(mut self) -> Self {

@@ -92,9 +92,15 @@ pub struct StepPlan {
     /// Names of the outputs, with expressions on `object` or `response`.
     pub outputs: Vec<(String, Expression)>,
     pub rules: FailureRules,
+    /// Names of the outputs that checks read.
+    pub checked_outputs: Vec<String>,
 }
 
 impl StepPlan {
+    /// Returns whether the step injects a fault, and ends without checking that the system has recovered.
+    pub fn ignores_recovery(&self) -> bool {
+        matches!(&self.action, Action::Inject(inject) if inject.template["recovery"].is_null())
+    }
     /// Returns whether an exit code of the step's container means success.
     pub fn accepts(&self, exit_code: i32) -> bool {
         exit_code == 0 || matches!(&self.action, Action::Pod(pod) if pod.accepted_exit_codes.contains(&exit_code))
@@ -375,6 +381,7 @@ pub(super) fn parse_step(
         _ => Vec::new(),
     };
     Ok(StepPlan {
+        checked_outputs: Vec::new(),
         path,
         item: None,
         field: field.to_owned(),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use chrono::{DateTime, SubsecRound, Utc};
-use kube::{Api, Client};
+use kube::Api;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -11,22 +11,20 @@ use crate::controller::run::{
     context::{TaskContext, run_identity},
     redaction::{self, Redactor},
 };
-use soak_actions::evidence::{MAX_EVENTS, MAX_PODS, SystemPods};
+use soak_actions::evidence::{Kept, LINE_BYTES, LOG_BYTES, MAX_EVENTS, MAX_PODS, Selection, SystemPods};
 use soak_api::{
+    RunState, SoakRun,
     records::{EvidenceRecord, MAX_IMAGES, MonitorRecord},
     spec::{evidence::PodSelection, selector},
     text,
 };
 use soak_expr::render_json;
 use soak_limits::{clock, memory};
-use soak_net::cluster::object::is_path_segment;
+use soak_net::cluster::{Cluster, connections::RunClusters, object::is_path_segment};
+use soak_plan::Plan;
 
 /// Maximum time by which the evidence delays a record.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum length of a line or a message in bytes.
-const LINE_BYTES: usize = 400;
-/// Maximum length of a log in bytes.
-const LOG_BYTES: usize = 6_144;
 /// Maximum number of Secrets of the pods of one selection.
 const MAX_SECRETS: usize = 32;
 /// Upper bound of the memory for the pods and their logs before they are shortened, in bytes.
@@ -83,16 +81,35 @@ pub(super) async fn images(task_ctx: &TaskContext) -> Vec<String> {
 /// Pods of a selection, with their place.
 struct Selected {
     pods: SystemPods,
-    /// Client of the run's service account.
-    client: Client,
+    selection: Selection,
     cluster_name: String,
-    namespace: String,
+}
+
+/// Place of the pods of a selection.
+pub(super) struct Place {
+    pub(super) selection: Selection,
+    pub(super) cluster: Cluster,
+    cluster_name: String,
 }
 
 async fn select(task_ctx: &TaskContext, selection: &PodSelection) -> Result<Selected, String> {
     let TaskContext { ctx, plan, run, .. } = task_ctx;
-    let identity = run_identity(run);
     let status = run.status.as_ref().ok_or("the run has not started")?;
+    let clusters = ctx.caches.get(&run_identity(run).uid).connections.clusters(&ctx.controller.clusters);
+    let Place { selection, cluster_name, .. } = locate(plan, run, status, &clusters, selection)?;
+    let pods = SystemPods::list(&selection).await.map_err(|failure| format!("failed to list the pods: {failure}"))?;
+    Ok(Selected { pods, selection, cluster_name })
+}
+
+/// Evaluates the expressions of a selection, and finds its cluster.
+pub(super) fn locate(
+    plan: &Plan,
+    run: &SoakRun,
+    status: &RunState,
+    clusters: &RunClusters,
+    selection: &PodSelection,
+) -> Result<Place, String> {
+    let identity = run_identity(run);
     let scope = soak_engine::monitor::scope(plan, run, status.attempt);
     let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
     let PodSelection { cluster, namespace, selector } =
@@ -102,12 +119,13 @@ async fn select(task_ctx: &TaskContext, selection: &PodSelection) -> Result<Sele
         return Err("namespace must be a name in Kubernetes".into());
     }
     let cluster_name = cluster.map(|name| status.roles.get(&name).cloned().unwrap_or(name)).unwrap_or_default();
-    let clusters = ctx.caches.get(&identity.uid).connections.clusters(&ctx.controller.clusters);
-    let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?;
+    let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?.clone();
     let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
-    let pods = SystemPods::list(client.clone(), &namespace, &selector::parse(&selector)?).await;
-    let pods = pods.map_err(|failure| format!("failed to list the pods: {failure}"))?;
-    Ok(Selected { pods, client, cluster_name, namespace })
+    Ok(Place {
+        selection: Selection { client, namespace, selector: selector::parse(&selector)? },
+        cluster,
+        cluster_name,
+    })
 }
 
 struct Collector<'a> {
@@ -127,18 +145,19 @@ impl Collector<'_> {
         for (index, (field, selection)) in selections.iter().enumerate() {
             // Each selection gets an equal share of the pods that are left.
             let limit = (MAX_PODS - self.record.pods.len()).div_ceil(selections.len() - index);
-            if let Err(problem) = self.add(selection, limit).await {
+            let kept = self.task_ctx.ctx.caches.get(&run_identity(&self.task_ctx.run).uid).keepers.kept(index);
+            if let Err(problem) = self.add(selection, kept, limit).await {
                 self.record.problems.push(format!("{field}: {problem}"));
             }
         }
     }
 
-    async fn add(&mut self, selection: &PodSelection, limit: usize) -> Result<(), String> {
+    async fn add(&mut self, selection: &PodSelection, kept: Kept, limit: usize) -> Result<(), String> {
         let (ctx, identity) = (&self.task_ctx.ctx, run_identity(&self.task_ctx.run));
-        let Selected { pods, client, cluster_name, namespace } = select(self.task_ctx, selection).await?;
-        let names: Vec<String> = pods.secret_names().into_iter().take(MAX_SECRETS).collect();
-        let redactor =
-            redaction::load_other(ctx, &identity.namespace, &Api::namespaced(client, &namespace), &names).await;
+        let Selected { pods, selection, cluster_name } = select(self.task_ctx, selection).await?;
+        let names: Vec<String> = pods.secret_names().union(&kept.secret_names).take(MAX_SECRETS).cloned().collect();
+        let secrets = Api::namespaced(selection.client, &selection.namespace);
+        let redactor = redaction::load_other(ctx, &identity.namespace, &secrets, &names).await;
         if !redactor.can_publish_logs() {
             let names = names.join(", ");
             self.record
@@ -147,15 +166,19 @@ impl Collector<'_> {
         }
         self.redactors.push(redactor);
 
-        for mut pod in pods.describe(limit, self.since, &mut self.record.problems).await {
+        let current = pods.describe(limit, self.since, &mut self.record.problems).await;
+        for mut pod in kept.combine(current).into_iter().take(limit) {
             if !cluster_name.is_empty() {
                 pod.name = format!("{cluster_name}/{}", pod.name);
             }
-            if self.record.pods.iter().all(|known| known.name != pod.name) {
+            if self.record.pods.iter().all(|known| known.uid != pod.uid) {
                 self.record.pods.push(pod);
             }
         }
-        for event in pods.events(self.since).await.map_err(|failure| format!("failed to list the events: {failure}"))? {
+        let events = pods.events(self.since, &kept.names()).await;
+        let events = events.map_err(|failure| format!("failed to list the events: {failure}"))?;
+        // Half of the places are for the time of the failures.
+        for event in kept.events.into_iter().take(MAX_EVENTS / 2).chain(events) {
             if !self.record.events.contains(&event) {
                 self.record.events.push(event);
             }

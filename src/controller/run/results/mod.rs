@@ -6,6 +6,7 @@ pub(crate) mod definitions;
 mod evidence;
 pub(crate) mod history;
 mod inspectors;
+pub(crate) mod keepers;
 pub(crate) mod logs;
 pub(crate) mod provenance;
 pub(crate) mod records;

@@ -243,10 +243,10 @@ async fn section_record(
             Some((step.action.kind().to_owned(), step.timeout))
         });
     for phase in &mut record.phases {
-        for step in phase.steps.iter_mut().filter(|step| step.attempts == 0) {
-            let plan = &task_ctx.plan;
-            step.deselected =
-                plan.step(section.section, &phase.name, &step.name).is_some_and(|it| plan.is_deselected(it));
+        for step in &mut phase.steps {
+            let Some(planned) = task_ctx.plan.step(section.section, &phase.name, &step.name) else { continue };
+            step.deselected = step.attempts == 0 && task_ctx.plan.is_deselected(planned);
+            step.ignores_recovery = planned.ignores_recovery();
         }
     }
     record.snapshot = snapshot;

@@ -417,7 +417,9 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&toxiproxy::build()?)?;
     cluster.load_image(&operator_image::for_tests()?)?;
     load_images::load_all(cluster)?;
-    cluster.load_image(&leaks::images::go()?)?;
+    for build in [leaks::images::go, leaks::images::java, leaks::images::node] {
+        cluster.load_image(&build()?)?;
+    }
     workspace::binary("kubectl-soak")?;
     tools::debian("jq")?;
     let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);

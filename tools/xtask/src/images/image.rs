@@ -77,6 +77,15 @@ impl ImageSpec {
         Ok(self)
     }
 
+    /// Adds the libraries that come with a program in `bin` to `lib`.
+    pub fn own_libraries(mut self, binary: &Path) -> Result<Self> {
+        for library in output("ldd", &[binary])?.split_whitespace().filter(|word| word.contains("/../")) {
+            let name = library.rsplit('/').next().unwrap_or_default();
+            self = self.file(Path::new(library), &format!("lib/{name}"), 0o755);
+        }
+        Ok(self)
+    }
+
     /// Adds all files below a directory.
     pub fn directory(mut self, source: &Path, path: &str) -> Result<Self> {
         for file in files(source)? {

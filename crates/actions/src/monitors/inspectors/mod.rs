@@ -2,10 +2,15 @@
 //!
 //! This folder may use ephemeral containers. Each evaluation starts from the state of the pods, so the operator can restart at any time.
 
+mod peers;
 mod plan;
 mod reader;
+mod signals;
+mod stop;
+mod trials;
 
 use std::{
+    collections::BTreeSet,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -14,43 +19,38 @@ use std::{
 };
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::{
-    Api, Client, ResourceExt,
-    api::{ApiResource, DynamicObject, ListParams},
-};
+use kube::{Api, ResourceExt, api::DynamicObject, core::SelectorExt};
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 
-use super::{MonitorContext, fetch::render, usage};
+use super::{MonitorContext, usage};
 use crate::{
     ephemeral::{self, State, Target},
     faults::{InjectionError, InjectionLimits},
 };
+use peers::Peers;
 use plan::Need;
 use reader::{Log, Reader};
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{Inspection, Quantity},
+    checkpoint::{Inspection, Quantity, SignalOutcome},
     names::label,
     spec::{monitor::PodLeaksMonitor, selector},
     text,
 };
-use soak_expr::Scope;
 use soak_helper::{
     ExitStatus,
     ephemeral::inspect::{Collections, Config, MAX_LINE_BYTES},
 };
-use soak_limits::memory::CacheMemory;
-use soak_net::cluster::{
-    Cluster,
-    error::{ApiFailure, Class},
-    kinds::uid,
-    object::is_path_segment,
-    pages::Pages,
-};
-use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, MAX_SUBJECTS, Source, Subject, quantities};
+use soak_limits::{clock, memory::CacheMemory};
+use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
+use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Subject, quantities};
+use trials::{Trial, Trials};
 
 pub use plan::InspectorNames;
 pub use reader::Redact;
+pub use signals::Signals;
+pub use stop::stop_inspectors;
 
 /// Maximum number of inspectors that have ended and are still kept. The status keeps the worst one.
 const MAX_ENDED: usize = MAX_INSPECTED_PODS;
@@ -73,6 +73,7 @@ pub struct InspectorSettings {
     pub redact: Redact,
     /// Whether the run is ending, so that no inspector may start.
     pub is_ending: Arc<AtomicBool>,
+    pub signals: Signals,
 }
 
 impl Default for InspectorSettings {
@@ -85,6 +86,7 @@ impl Default for InspectorSettings {
             lifetime: Duration::ZERO,
             redact: Arc::new(std::convert::identity),
             is_ending: Arc::default(),
+            signals: Signals::default(),
         }
     }
 }
@@ -103,11 +105,19 @@ pub(super) struct Inspectors {
     settings: InspectorSettings,
     names: InspectorNames,
     interval: Duration,
-    /// Readers by the ID of their inspection, oldest first.
-    readers: Vec<(String, Reader)>,
+    /// Readers, oldest first.
+    readers: Vec<Reader>,
     /// Whether the monitor has had an evaluation, which reads the logs of inspectors that have ended.
     has_caught_up: bool,
+    /// Whether an inspector was starting in the last evaluation.
+    is_starting: bool,
     skipped_pods: usize,
+    trials: Trials,
+    peers: Peers,
+    /// Notified when a log has a line that should not wait for the next sample.
+    news: Arc<Notify>,
+    /// Function that wakes the run.
+    wake: Arc<dyn Fn() + Send + Sync>,
     memory: CacheMemory,
 }
 
@@ -120,7 +130,12 @@ impl Inspectors {
             interval,
             readers: Vec::new(),
             has_caught_up: false,
+            is_starting: false,
             skipped_pods: 0,
+            trials: Trials::default(),
+            peers: Peers::default(),
+            news: Arc::default(),
+            wake: ctx.wake.clone(),
             memory: CacheMemory::for_namespace(&ctx.namespace),
         }
     }
@@ -134,53 +149,110 @@ impl Inspectors {
         &mut self,
         monitor: &PodLeaksMonitor,
         place: &Place<'_>,
-        mut pods: Vec<Arc<DynamicObject>>,
+        all_pods: Vec<Arc<DynamicObject>>,
     ) -> Result<Vec<Subject>, String> {
-        let (selector, container) = (selector::parse(&monitor.selector)?, monitor.container.as_deref());
+        let selector = selector::parse(&monitor.selector)?;
+        let container = monitor.container.as_deref();
         let foreign = if selector.selects_all() { label::RUN_UID } else { label::WORKER };
+        let mut pods = all_pods.clone();
         pods.retain(|pod| {
-            kube::core::SelectorExt::matches(&selector, pod.labels())
+            selector.matches(pod.labels())
                 && !pod.labels().contains_key(foreign)
                 && is_path_segment(&pod.name_any())
                 && Target::find(pod, container).is_some()
         });
+        if !self.has_caught_up {
+            self.catch_up(monitor, place, &pods)?;
+        }
         self.note_ends(&pods, container);
-        pods.retain(|pod| usage::is_running(pod) && pod.metadata.deletion_timestamp.is_none());
+        self.settle_signals(&pods, container);
+        pods.retain(|pod| is_serving(pod));
+        self.count_peers(&pods, &all_pods);
         self.skipped_pods = self.names.choose(&mut pods);
-        let (mut subjects, mut problem) = (Vec::new(), None);
-        for target in pods.iter().filter_map(|pod| Target::find(pod, container)) {
-            self.catch_up(monitor, place, &target)?;
-            match self.inspect(monitor, place, &target).await {
-                Ok(values) => subjects.push(subject(&target, values)),
+        let targets: Vec<Target<'_>> = pods.iter().filter_map(|pod| Target::find(pod, container)).collect();
+        let trials: Vec<_> = targets.iter().filter_map(|it| Some((*it, self.find_trial(it)?))).collect();
+        self.trials.update(&trials);
+        self.is_starting = false;
+        let mut subjects = Vec::new();
+        let mut problem = None;
+        for target in &targets {
+            match self.inspect(monitor, place, target).await {
+                Ok(values) => subjects.push(subject(target, values)),
                 Err(cause) => problem = problem.or(Some(format!("pod {}: {cause}", target.pod.name_any()))),
             }
         }
-        if !std::mem::replace(&mut self.has_caught_up, true) {
-            self.note_ends(&pods, container);
+        let unknown = self.readers.iter().find_map(|it| self.peers.find_unknown(&it.received.lock().inspection));
+        if let Some(address) = unknown {
+            self.peers.look_up(address, place.api.clone().into_client(), place.namespace, &all_pods).await;
         }
         problem.map_or(Ok(subjects), Err)
+    }
+
+    /// Returns whether a change of a pod should not wait for the next sample.
+    pub(super) fn awaits_pods(&self) -> bool {
+        let now = clock::now();
+        self.is_starting || self.settings.signals.all().iter().any(|signal| signal.period().contains(&now))
+    }
+
+    /// Waits until a log has a line that should not wait for the next sample.
+    pub(super) async fn wait_for_news(&self) {
+        self.news.notified().await;
     }
 
     /// Returns the inspections, and the collections since the last call.
     pub(super) fn take_results(&mut self) -> Inspections {
         let mut results = Inspections { skipped_pods: self.skipped_pods, ..Inspections::default() };
-        for (_, reader) in &self.readers {
+        for reader in &self.readers {
             let mut received = reader.received.lock();
-            for (quantity, value) in received.values.iter().filter(|_| !received.has_ended) {
-                let range = results.values.entry(quantity.clone()).or_insert(Range { min: *value, max: *value });
-                (range.min, range.max) = (range.min.min(*value), range.max.max(*value));
+            if !received.has_ended {
+                for (quantity, value) in &received.values {
+                    let range = results.values.entry(quantity.clone()).or_insert(Range { min: *value, max: *value });
+                    *range = Range { min: range.min.min(*value), max: range.max.max(*value) };
+                }
             }
             results.collections.append(&mut received.collections);
-            results.latest.extend(Some(received.inspection.clone()).filter(|it| !it.profiles.is_empty()));
+            self.peers.rename(&mut received.inspection);
+            if !received.inspection.profiles.is_empty() {
+                results.latest.push(received.inspection.clone());
+            }
         }
         results
     }
 
-    /// Reads the last inspectors of a pod, which may have ended while the operator was down.
-    fn catch_up(&mut self, monitor: &PodLeaksMonitor, place: &Place<'_>, target: &Target<'_>) -> Result<(), String> {
-        let has_log = |name| matches!(ephemeral::state(target.pod, name), Some(State::Exited { status, .. }) if status != ExitStatus::OtherUser);
-        let ended = self.names.of(target.pod).into_iter().rfind(|(name, _)| !self.has_caught_up && has_log(name));
-        ended.map_or(Ok(()), |(name, restarts)| self.follow(monitor, place, target, name, restarts).map(drop))
+    /// Reads the last inspector of each pod that has ended, which it may have done while the operator was down.
+    fn catch_up(
+        &mut self,
+        monitor: &PodLeaksMonitor,
+        place: &Place<'_>,
+        pods: &[Arc<DynamicObject>],
+    ) -> Result<(), String> {
+        for target in pods.iter().filter_map(|pod| Target::find(pod, monitor.container.as_deref())) {
+            let has_log = |name| matches!(ephemeral::state(target.pod, name), Some(State::Exited { status, .. }) if status != ExitStatus::OtherUser);
+            if let Some((name, restarts)) = self.names.of(target.pod).into_iter().rfind(|(name, _)| has_log(name))
+                && self.readers.len() < MAX_ENDED
+            {
+                self.follow(monitor, place, &target, name, restarts)?;
+            }
+        }
+        self.has_caught_up = true;
+        Ok(())
+    }
+
+    /// Returns the state of the trial if a container has an inspector.
+    fn find_trial(&self, target: &Target<'_>) -> Option<Trial> {
+        match self.names.need(target) {
+            Need::Follow(name) => {
+                let reader = self.find_reader(&inspection_id(target.pod, &name));
+                let trial = reader.map(|it| Trial::of(&it.received.lock(), target.is_ready()));
+                Some(trial.unwrap_or(Trial::Open))
+            }
+            Need::Wait => Some(Trial::Open),
+            Need::Start(_) | Need::Problem(_) => None,
+        }
+    }
+
+    fn find_reader(&self, id: &str) -> Option<&Reader> {
+        self.readers.iter().find(|reader| reader.id == id)
     }
 
     /// Returns the latest values of a container. They are empty until its inspector runs.
@@ -203,30 +275,32 @@ impl Inspectors {
             }
             _ if self.settings.is_ending.load(Ordering::Relaxed) => Ok(Vec::new()),
             Need::Start(name) => self.start(monitor, place, target, (&name, id)).await.map(|()| Vec::new()),
-            Need::Wait => Ok(Vec::new()),
+            Need::Wait => {
+                self.is_starting = true;
+                Ok(Vec::new())
+            }
             Need::Problem(cause) => Err(cause),
         }
     }
 
     async fn start(
-        &self,
+        &mut self,
         monitor: &PodLeaksMonitor,
         place: &Place<'_>,
         target: &Target<'_>,
         (name, id): (&str, &str),
     ) -> Result<(), String> {
-        let image = self.settings.image.as_deref();
+        let image = self.settings.image.clone();
         let image = image
             .ok_or("the inspector needs the operator's image; the administrator can set it with --helper-image")?;
-        let collections = match self.settings.limits.check_allowed(place.cluster, place.namespace).await {
-            _ if monitor.force_collections == Some(false) => Collections::Unwanted,
-            Ok(()) => Collections::Allowed,
-            Err(InjectionError::Permanent { message, .. }) => Collections::Denied(message),
-            Err(InjectionError::Temporary { message, .. } | InjectionError::NoMatch { message }) => {
-                return Err(message);
-            }
+        let Some(collections) = self.decide_collections(monitor, place, target).await? else {
+            self.skipped_pods += 1;
+            return Ok(());
         };
+        self.is_starting = true;
         let is_quantity = |item: &String| quantities(monitor).any(|quantity| quantity.to_string() == *item);
+        let mut ignore = monitor.ignore.iter().filter(|item| !item.is_empty() && !is_quantity(item)).cloned().collect();
+        peers::add_addresses(&mut ignore, place.api.clone().into_client(), place.namespace).await;
         let config = Config {
             container: id.to_owned(),
             interval: self.interval,
@@ -236,17 +310,44 @@ impl Inspectors {
             has_host_network: target.pod.data["spec"]["hostNetwork"] == true,
             pprof_port: monitor.pprof_port,
             gauges: monitor.gauges.clone(),
-            ignore: monitor.ignore.iter().filter(|item| !item.is_empty() && !is_quantity(item)).cloned().collect(),
+            ignore,
         };
-        let container = target.container(name, image, &["inspect", "--key", name, &json!(config).to_string()]);
+        let container = target.container(name, &image, &["inspect", "--key", name, &json!(config).to_string()]);
         match ephemeral::add(&place.api, target.pod, &container).await {
             // The next evaluation has the current pod.
             Err(failure) if !matches!(failure.class, Class::NotFound | Class::Conflict) => {
-                let cure = if failure.class.is_transient() { "" } else { " (podUsage needs none)" };
-                Err(format!("failed to add an ephemeral container{cure}: {failure}"))
+                let fix = if failure.class.is_transient() { "" } else { " (podUsage needs none)" };
+                Err(format!("failed to add an ephemeral container{fix}: {failure}"))
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether a new inspector may send signals, or `None` if it must wait for the effect of another one.
+    async fn decide_collections(
+        &mut self,
+        monitor: &PodLeaksMonitor,
+        place: &Place<'_>,
+        target: &Target<'_>,
+    ) -> Result<Option<Collections>, String> {
+        if monitor.force_collections == Some(false) {
+            return Ok(Some(Collections::Unwanted));
+        }
+        match self.settings.limits.check_allowed(place.cluster, place.namespace).await {
+            Ok(()) => {}
+            Err(InjectionError::Permanent { message, .. }) => return Ok(Some(Collections::Denied(message))),
+            Err(InjectionError::Temporary { message, .. } | InjectionError::NoMatch { message }) => {
+                return Err(message);
+            }
+        }
+        // The last line of an inspector that has ended can announce a signal.
+        let has_unread_log = self.readers.iter().any(|reader| reader.received.lock().is_unread());
+        Ok(match self.settings.signals.find(&text::cut(target.image(), text::MESSAGE)) {
+            Some(signal) if signal.outcome == SignalOutcome::Pending => None,
+            Some(signal) => Some(Collections::after_failed(&signal.name)),
+            None if has_unread_log || !self.trials.admit(target) => None,
+            None => Some(Collections::Allowed),
+        })
     }
 
     /// Returns the reader of an inspector, and starts it if necessary.
@@ -259,44 +360,75 @@ impl Inspectors {
         restarts: u64,
     ) -> Result<&Reader, String> {
         let id = inspection_id(target.pod, name);
-        if let Some(at) = self.readers.iter().position(|(known, _)| *known == id) {
-            return Ok(&self.readers[at].1);
+        if let Some(index) = self.readers.iter().position(|reader| reader.id == id) {
+            return Ok(&self.readers[index]);
         }
         let quantities: Vec<Quantity> = quantities(monitor).collect();
         let bytes = (self.readers.len() + 1) * (STREAM_BYTES + MAX_LINE_BYTES * quantities.len());
         self.memory.resize(bytes).map_err(|error| error.to_string())?;
         let pod = target.pod.name_any();
         let inspection = Inspection {
-            id: id.clone(),
+            id,
             pod: if place.cluster_name.is_empty() { pod.clone() } else { format!("{}/{pod}", place.cluster_name) },
-            image: text::cut(target.spec["image"].as_str().unwrap_or_default(), text::MESSAGE),
+            image: text::cut(target.image(), text::MESSAGE),
             restarts,
             ..Inspection::default()
         };
-        let (api, redact) = (place.api.clone(), self.settings.redact.clone());
-        let log = Log { api, pod, container: name.to_owned(), interval: self.interval, quantities, redact };
-        Ok(&self.readers.push_mut((id, log.follow(inspection))).1)
+        let log = Log {
+            api: place.api.clone(),
+            pod,
+            container: name.to_owned(),
+            interval: self.interval,
+            quantities,
+            redact: self.settings.redact.clone(),
+            signals: self.settings.signals.clone(),
+            news: self.news.clone(),
+            wake: self.wake.clone(),
+        };
+        Ok(self.readers.push_mut(log.follow(inspection)))
+    }
+
+    /// Updates the signals of this monitor from the states of their containers.
+    fn settle_signals(&self, pods: &[Arc<DynamicObject>], container: Option<&str>) {
+        // A log that is still being read can say that its signal was harmless.
+        let unread: Vec<&Reader> = self.readers.iter().filter(|it| it.received.lock().is_unread()).collect();
+        let has_changed = self.settings.signals.update(|signal| {
+            if !self.names.has_inspection(&signal.inspection) || unread.iter().any(|it| it.id == signal.inspection) {
+                return Some(signal.outcome);
+            }
+            let pod = find_pod(pods, &signal.inspection).filter(|(pod, _)| pod.metadata.deletion_timestamp.is_none());
+            signals::outcome(signal, pod.and_then(|(pod, _)| Target::find(pod, container)).as_ref(), clock::now())
+        });
+        if has_changed {
+            (self.wake)();
+        }
+    }
+
+    /// Tells each reader how many pods share the work with its pod: the selected ones, and the others of their owners.
+    fn count_peers(&self, selected: &[Arc<DynamicObject>], all: &[Arc<DynamicObject>]) {
+        let owner = |pod: &DynamicObject| pod.owner_references().first().map_or(uid(pod), |it| &it.uid).to_owned();
+        let owners: BTreeSet<String> = selected.iter().map(|pod| owner(pod)).collect();
+        let count = all.iter().filter(|pod| is_serving(pod) && owners.contains(&owner(pod))).count();
+        for reader in &self.readers {
+            reader.received.lock().add_peer_count(count.try_into().unwrap_or(u32::MAX));
+        }
     }
 
     /// Tells the readers which inspectors have ended and why, and drops the oldest of them.
     fn note_ends(&mut self, pods: &[Arc<DynamicObject>], container: Option<&str>) {
-        for (id, reader) in &self.readers {
-            let find = |pod: &'_ Arc<DynamicObject>| {
-                let name = id.strip_prefix(&inspection_id(pod, ""))?;
-                Some((ephemeral::state(pod, name)?, pod.clone()))
-            };
-            let (found, mut received) = (pods.iter().find_map(find), reader.received.lock());
-            received.has_ended |= !matches!(found, Some((State::Running, _)));
-            let target = found.as_ref().and_then(|(_, pod)| Target::find(pod, container));
-            if !received.inspection.ran_out_of_memory
-                && target.is_some_and(|it| ran_out_of_memory(&it, received.inspection.restarts))
-            {
+        for reader in &self.readers {
+            let found = find_pod(pods, &reader.id);
+            let mut received = reader.received.lock();
+            received.has_ended |= found.and_then(|(pod, name)| ephemeral::state(pod, name)) != Some(State::Running);
+            let target = found.and_then(|(pod, _)| Target::find(pod, container));
+            let end = target.and_then(|it| it.end_after(received.inspection.restarts));
+            if !received.inspection.ran_out_of_memory && end.is_some_and(|it| it.is_out_of_memory) {
                 Arc::make_mut(&mut received.inspection).ran_out_of_memory = true;
             }
         }
         let has_ended = |reader: &Reader| reader.received.lock().has_ended;
-        let mut excess = self.readers.iter().filter(|(_, reader)| has_ended(reader)).count().saturating_sub(MAX_ENDED);
-        self.readers.retain(|(_, reader)| {
+        let mut excess = self.readers.iter().filter(|reader| has_ended(reader)).count().saturating_sub(MAX_ENDED);
+        self.readers.retain(|reader| {
             let is_dropped = excess > 0 && has_ended(reader);
             excess -= usize::from(is_dropped);
             !is_dropped
@@ -308,20 +440,19 @@ fn inspection_id(pod: &DynamicObject, inspector: &str) -> String {
     format!("{}/{inspector}", text::head(uid(pod), 64))
 }
 
-/// Returns whether the kernel has killed the container that ran after a number of restarts.
-fn ran_out_of_memory(target: &Target<'_>, restarts: u64) -> bool {
-    let is_killed = |state: &str| target.status[state]["terminated"]["reason"] == "OOMKilled";
-    // The kubelet counts a restart only when the next container starts.
-    match target.restarts().checked_sub(restarts) {
-        Some(0) => is_killed("state") || !target.status["state"]["waiting"].is_null() && is_killed("lastState"),
-        Some(1) => target.status["state"]["waiting"].is_null() && is_killed("lastState"),
-        _ => false,
-    }
+/// Returns the pod of an inspection, and the name of its inspector.
+fn find_pod<'a>(pods: &'a [Arc<DynamicObject>], id: &'a str) -> Option<(&'a DynamicObject, &'a str)> {
+    pods.iter().find_map(|pod| Some((&**pod, id.strip_prefix(&inspection_id(pod, ""))?)))
+}
+
+fn is_serving(pod: &DynamicObject) -> bool {
+    usage::is_running(pod) && pod.metadata.deletion_timestamp.is_none()
 }
 
 /// Returns the variable `resources` of a pod. The sample is its memory.
 fn subject(target: &Target<'_>, values: Vec<(Quantity, f64)>) -> Subject {
-    let (name, created_at) = (target.pod.name_any(), &target.pod.metadata.creation_timestamp);
+    let name = target.pod.name_any();
+    let created_at = &target.pod.metadata.creation_timestamp;
     let mut value = json!({"name": name, "uid": uid(target.pod), "createdAt": created_at, "restarts": target.restarts(), "gauges": {}});
     if let Some(limit) = target.memory_limit() {
         value["memoryLimit"] = limit.into();
@@ -333,37 +464,4 @@ fn subject(target: &Target<'_>, values: Vec<(Quantity, f64)>) -> Subject {
         }
     }
     Subject { name, sample: value.get("memory").and_then(Value::as_f64), value }
-}
-
-/// Stops the inspectors of a monitor. `namespace` is that of the run. Returns whether some are still starting, so that they can't be
-/// stopped yet.
-pub async fn stop_inspectors(
-    client: Client,
-    namespace: &str,
-    source: &Source,
-    scope: &Scope,
-    names: &InspectorNames,
-) -> Result<bool, String> {
-    let Source::PodLeaks(monitor) = render(source, scope)? else { return Ok(false) };
-    let namespace = monitor.namespace.as_deref().filter(|it| !it.is_empty()).unwrap_or(namespace);
-    let all: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
-    let api: Api<Pod> = Api::namespaced(client, namespace);
-    let mut pages =
-        Pages::new(&all, ListParams::default().labels_from(&selector::parse(&monitor.selector)?), 10 * MAX_SUBJECTS);
-    let mut is_starting = false;
-    while let Some(page) = pages.next().await.map_err(|error| ApiFailure::from(error).message)? {
-        for pod in
-            page.iter().filter(|pod| is_path_segment(&pod.name_any()) && pod.metadata.deletion_timestamp.is_none())
-        {
-            for (name, _) in names.of(pod) {
-                is_starting |= ephemeral::state(pod, name) == Some(State::Starting) && usage::is_running(pod);
-                if let Some(stopper) = ephemeral::stopper(pod, name) {
-                    ephemeral::add(&api, pod, &stopper)
-                        .await
-                        .or_else(|it| if it.is_not_found() { Ok(()) } else { Err(it.message) })?;
-                }
-            }
-        }
-    }
-    Ok(is_starting)
 }

@@ -34,6 +34,11 @@ impl InspectorNames {
         Self(format!("soak-inspect-{}-", &digest[digest.len() - 8..]))
     }
 
+    /// Returns whether the ID of an inspection has one of these names.
+    pub(super) fn has_inspection(&self, id: &str) -> bool {
+        id.split_once('/').is_some_and(|(_, name)| name.starts_with(&self.0))
+    }
+
     /// Returns the inspectors of a pod, oldest first, each with the number of restarts of its target.
     pub(super) fn of<'a>(&self, pod: &'a DynamicObject) -> Vec<(&'a str, u64)> {
         let parse = |name: &'a str| {

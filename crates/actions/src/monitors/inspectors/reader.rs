@@ -10,7 +10,9 @@ use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::LogParams};
 use parking_lot::Mutex;
-use tokio::{task::JoinHandle, time::sleep};
+use tokio::{sync::Notify, task::JoinHandle, time::sleep};
+
+use super::Signals;
 
 use crate::log_lines::LogLines;
 use soak_api::{
@@ -35,6 +37,8 @@ pub(super) struct Received {
     pub(super) inspection: Arc<Inspection>,
     /// Latest values.
     pub(super) values: BTreeMap<Quantity, f64>,
+    /// Whether the runtime of the program isn't known yet.
+    pub(super) is_starting: bool,
     /// Time of the latest line, or of the start of the reader.
     pub(super) heard_at: Instant,
     pub(super) collections: Vec<Collection>,
@@ -42,6 +46,29 @@ pub(super) struct Received {
     pub(super) error: Option<String>,
     /// Whether the inspector has ended, so that the log is read only once more.
     pub(super) has_ended: bool,
+    /// Whether the log was read after the end of the inspector.
+    is_complete: bool,
+    /// Number of evaluations for each number of pods.
+    peer_counts: BTreeMap<u32, u32>,
+}
+
+impl Received {
+    /// Returns whether the inspector has ended, and its last lines can still arrive.
+    pub(super) const fn is_unread(&self) -> bool {
+        self.has_ended && !self.is_complete
+    }
+
+    /// Adds the number of pods that share the work now. A rollout changes it only for a moment, so the most frequent one counts.
+    pub(super) fn add_peer_count(&mut self, pods: u32) {
+        if self.has_ended {
+            return;
+        }
+        *self.peer_counts.entry(pods).or_default() += 1;
+        let usual = self.peer_counts.iter().max_by_key(|(_, count)| **count).map_or(pods, |(pods, _)| *pods);
+        if self.inspection.usual_pods != usual {
+            Arc::make_mut(&mut self.inspection).usual_pods = usual;
+        }
+    }
 }
 
 /// Log of an inspector.
@@ -53,10 +80,17 @@ pub(super) struct Log {
     /// Quantities of the monitor. The target can write to the log too, so others are ignored.
     pub(super) quantities: Vec<Quantity>,
     pub(super) redact: Redact,
+    pub(super) signals: Signals,
+    /// Notified for lines that should not wait for the next sample.
+    pub(super) news: Arc<Notify>,
+    /// Function that wakes the run.
+    pub(super) wake: Arc<dyn Fn() + Send + Sync>,
 }
 
 /// Task that reads a log. Dropping this value stops it.
 pub(super) struct Reader {
+    /// ID of the inspection.
+    pub(super) id: String,
     pub(super) received: Arc<Mutex<Received>>,
     task: JoinHandle<()>,
 }
@@ -69,15 +103,19 @@ impl Drop for Reader {
 
 impl Log {
     pub(super) fn follow(self, inspection: Inspection) -> Reader {
+        let id = inspection.id.clone();
         let received = Arc::new(Mutex::new(Received {
             inspection: Arc::new(inspection),
             values: BTreeMap::new(),
             heard_at: Instant::now(),
             collections: Vec::new(),
             error: None,
+            is_starting: true,
             has_ended: false,
+            is_complete: false,
+            peer_counts: BTreeMap::new(),
         }));
-        Reader { task: fair::spawn(self.run(received.clone())), received }
+        Reader { id, task: fair::spawn(self.run(received.clone())), received }
     }
 
     async fn run(self, received: Arc<Mutex<Received>>) {
@@ -86,7 +124,8 @@ impl Log {
             let is_last = received.lock().has_ended;
             let failure = self.read(&mut until, &received).await.err();
             if is_last && failure.as_ref().is_none_or(|it| !it.class.is_transient()) {
-                return;
+                received.lock().is_complete = true;
+                return self.news.notify_one();
             }
             let failure = failure.filter(|it| !matches!(it.class, Class::NotFound | Class::Invalid));
             received.lock().error =
@@ -105,7 +144,9 @@ impl Log {
         received.lock().error = None;
         let known = *until;
         while let Ok(Some((at, line))) = log.next().await {
-            if let Some(line) = serde_json::from_str(&line).ok().filter(|_| at >= known) {
+            if at >= known
+                && let Ok(line) = serde_json::from_str(&line)
+            {
                 *until = at;
                 self.add(line, &mut received.lock());
             }
@@ -116,23 +157,36 @@ impl Log {
     fn add(&self, line: Line, received: &mut Received) {
         received.heard_at = Instant::now();
         match line {
-            Line::Sample { runtime, mut values } => {
+            Line::Sample { runtime, is_starting, mut values } => {
                 values.retain(|quantity, _| self.quantities.contains(quantity));
                 received.values = values;
-                if received.inspection.runtime != runtime {
+                if received.inspection.runtime != runtime || received.is_starting != is_starting {
                     Arc::make_mut(&mut received.inspection).runtime = runtime;
+                    received.is_starting = is_starting;
+                    self.news.notify_one();
                 }
             }
             Line::Profile(profile) if self.quantities.contains(&profile.quantity) => {
+                if received.inspection.profile(&profile.quantity).is_none() {
+                    self.news.notify_one();
+                }
                 let profiles = &mut Arc::make_mut(&mut received.inspection).profiles;
                 profiles.retain(|known| known.quantity != profile.quantity);
                 profiles.push(self.clean(profile));
                 profiles.sort_by(|one, other| one.quantity.cmp(&other.quantity));
             }
-            Line::Collection { at, milliseconds } if received.collections.len() < MAX_COLLECTIONS => {
-                received.collections.push(Collection { pod: received.inspection.pod.clone(), at, milliseconds });
+            Line::Profile(_) => {}
+            Line::Collection { at, milliseconds } => {
+                Arc::make_mut(&mut received.inspection).pause_milliseconds = milliseconds;
+                if received.collections.len() < MAX_COLLECTIONS {
+                    received.collections.push(Collection { pod: received.inspection.pod.clone(), at, milliseconds });
+                }
             }
-            Line::Profile(_) | Line::Collection { .. } => {}
+            Line::Signal { name, at, state } => {
+                self.signals.report(&received.inspection, &name, at, state);
+                self.news.notify_one();
+                (self.wake)();
+            }
         }
     }
 

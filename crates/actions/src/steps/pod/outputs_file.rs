@@ -1,6 +1,6 @@
 //! Parses the outputs that a container writes to its termination message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
@@ -51,6 +51,24 @@ pub(crate) fn has_unread(message: &str, outputs: &Outputs) -> bool {
         before.rsplit(|c| !is_name_part(c)).next()
     });
     names.any(|name| !name.is_empty() && !outputs.contains_key(name))
+}
+
+/// Returns the words in lowercase that a message has before a colon or a number. One of them can be an output in an unknown form.
+pub(crate) fn mentioned_names(message: &str) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for line in message.lines() {
+        let mut rest = line;
+        while !rest.is_empty() {
+            let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len());
+            let (word, after) = rest.split_at(end);
+            let has_value = after.trim_start().starts_with(':') || after.contains(|c: char| c.is_ascii_digit());
+            if has_value && check_name(word).is_ok() {
+                names.insert(word.to_lowercase());
+            }
+            rest = after.trim_start_matches(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        }
+    }
+    names
 }
 
 fn parse_object(text: &str) -> Result<Map<String, Value>, String> {
@@ -205,6 +223,16 @@ mod tests {
             ["v=900\nv=1", "v = 900", "v=900\ndone", "log\n{\"v\": null}", "log\n{\"v\": NaN}", "log {'v': 9}"]
         {
             assert!(has_unread(message), "{message}");
+        }
+    }
+
+    #[test]
+    fn output_in_unknown_form_is_mentioned() {
+        for message in ["lag: 700", "Lag 700", "the lag is 700 ms", "lag,700", "<lag>700</lag>", "- lag: high"] {
+            assert!(mentioned_names(message).contains("lag"), "{message}");
+        }
+        for message in ["no lag to measure", "flag: 700", "skipped: 3 items\nno lag"] {
+            assert!(!mentioned_names(message).contains("lag"), "{message}");
         }
     }
 

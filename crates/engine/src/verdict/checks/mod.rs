@@ -8,6 +8,7 @@
 
 pub mod baseline;
 mod collect;
+mod disturbance;
 mod episodes;
 mod evaluate;
 mod growth;
@@ -176,9 +177,11 @@ fn counts_restarts(check: &CheckPlan) -> bool {
 pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let scripts = thresholds::evaluate(status);
     let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
-    let checks = plan.criteria.checks.iter().map(|check| evaluate::evaluate(plan, check, &state, status, context));
+    let checks = plan.criteria.checks.iter().map(|check| {
+        disturbance::excuse(check, evaluate::evaluate(plan, check, &state, status, context), status.signals())
+    });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
-    let leaks = leaks::evaluate(plan, status, context.observations);
+    let leaks = leaks::evaluate(plan, status, context.observations, context.now);
     state.results = checks.chain(leaks).chain(coverage).chain(scripts).collect();
     status.checks = Some(state);
 }

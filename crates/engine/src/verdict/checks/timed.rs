@@ -45,8 +45,7 @@ impl Moment {
     }
 
     fn from_tick(tick: &Tick, request: Option<&str>, figure: LoadFigure) -> Self {
-        let tally: Tally =
-            request.map_or_else(|| tick.total(), |name| tick.requests.get(name).cloned().unwrap_or_default());
+        let tally: Tally = soak_analysis::load::select(&tick.requests, request);
         let (time, has_failed) = (TimeSpan::from([tick.from, tick.until]), tally.failures > 0);
         let (ends, latencies) =
             if has_failed { (tick.failing.unwrap_or(time), &tally.failed) } else { (time, &tally.succeeded) };

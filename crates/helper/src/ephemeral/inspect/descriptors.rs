@@ -34,7 +34,8 @@ pub(super) fn count(process: &Process) -> io::Result<usize> {
 impl Descriptors {
     /// Adds the descriptors of a process.
     pub(super) fn add(&mut self, process: &Process) -> io::Result<()> {
-        let (count, directory) = (count(process)?, process.path("fd"));
+        let count = count(process)?;
+        let directory = process.path("fd");
         let links = process.user.run(|| {
             // Listing a large directory is slow, but the kernel gives each new descriptor the lowest free number.
             let paths: Vec<_> = if count > MAX_READ {
@@ -83,7 +84,7 @@ impl Descriptors {
         let mut rest = self.sockets.clone();
         for socket in sockets::all() {
             if let Some(count) = rest.remove(&socket.inode) {
-                snapshot.add(&socket.describe(&server_ports), false, count);
+                snapshot.add_peer(&socket.describe(&server_ports), socket.peer(&server_ports), count);
             }
             if rest.is_empty() {
                 break;

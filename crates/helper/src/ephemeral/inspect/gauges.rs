@@ -3,7 +3,10 @@
 use std::net::Ipv4Addr;
 
 use super::{Trackers, http, sockets, tracker::Snapshot};
-use soak_api::{checkpoint::Quantity, spec::monitor::Gauges};
+use soak_api::{
+    checkpoint::{GapCause, Quantity},
+    spec::monitor::Gauges,
+};
 
 /// Adds a snapshot of each gauge, whose sites are its time series.
 pub(super) async fn measure(trackers: &mut Trackers, millis: i64, gauges: &Gauges, ignore: &[String]) {
@@ -14,15 +17,18 @@ pub(super) async fn measure(trackers: &mut Trackers, millis: i64, gauges: &Gauge
         let quantity = Quantity::Gauge(name.clone());
         match page.as_deref().map(|page| parse(page, name, ignore)) {
             Ok(Some(snapshot)) => trackers.get(quantity).add_snapshot(millis, snapshot),
-            Ok(None) => trackers.set_gap(quantity, &format!("port {} serves no metric {name}", gauges.port), false),
-            Err(error) => trackers.set_gap(quantity, &error.to_string(), false),
+            Ok(None) => {
+                trackers.set_gap(quantity, GapCause::Failed, &format!("port {} serves no metric {name}", gauges.port));
+            }
+            Err(error) => trackers.set_gap(quantity, GapCause::Failed, &error.to_string()),
         }
     }
 }
 
 /// Returns the time series of a metric, or `None` if the page doesn't mention it. A metric with labels can have no series yet.
 fn parse<'a>(page: &str, name: &str, ignore: &'a [String]) -> Option<Snapshot<'a>> {
-    let (mut snapshot, declaration) = (None, format!("# TYPE {name} "));
+    let declaration = format!("# TYPE {name} ");
+    let mut snapshot = None;
     for line in page.lines().map(str::trim_start) {
         if line.starts_with(&declaration) {
             snapshot.get_or_insert_with(|| Snapshot::new(ignore));

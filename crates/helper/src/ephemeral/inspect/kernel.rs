@@ -11,69 +11,92 @@ use super::{
     tracker::Snapshot,
 };
 use crate::ephemeral::target::Process;
-use soak_api::{checkpoint::Quantity, text};
+use soak_api::{
+    checkpoint::{GapCause, Quantity},
+    text,
+};
 
 /// Maximum number of threads of a process whose names are read. They stand for all others.
 const MAX_THREADS: usize = 256;
 
-/// Adds a sample of each quantity. With `ignore`, also finds the sites and the limits, which takes longer.
-pub(super) fn measure(trackers: &mut Trackers, millis: i64, processes: &[Process], ignore: Option<&[String]>) {
-    let living = || processes.iter().filter(|process| !process.is_zombie);
-    let mut open = Descriptors::default();
-    let mut counted = Some(0);
-    for process in living() {
-        if let Err(error) = open.add(process)
-            && error.kind() == io::ErrorKind::PermissionDenied
-            // A process that has just exited is inaccessible too.
-            && process.path("exe").read_link().is_err_and(|it| it.kind() != io::ErrorKind::NotFound)
-        {
-            let count = descriptors::count(process);
-            let message = format!(
-                "the kernel hides the descriptors of {} (user {}), which has more capabilities or has changed its user",
-                process.name, process.user
-            );
-            trackers.set_gap(Quantity::Sockets, &message, true);
-            trackers.set_gap(Quantity::Descriptors, &message, count.is_ok());
-            counted = counted.zip(count.ok()).map(|(all, count)| all + count);
+/// Descriptors of all processes.
+struct Open {
+    readable: Descriptors,
+    /// Number of descriptors that the kernel hides. Unset if it hides their number too.
+    hidden: Option<usize>,
+}
+
+impl Open {
+    /// Reads the descriptors, and adds a gap for hidden ones.
+    fn read(trackers: &mut Trackers, processes: &[Process]) -> Self {
+        let mut open = Self { readable: Descriptors::default(), hidden: Some(0) };
+        for process in living(processes) {
+            if let Err(error) = open.readable.add(process)
+                && error.kind() == io::ErrorKind::PermissionDenied
+                // A process that has just exited is inaccessible too.
+                && process.path("exe").read_link().is_err_and(|it| it.kind() != io::ErrorKind::NotFound)
+            {
+                let count = descriptors::count(process).ok();
+                let message = format!(
+                    "the kernel hides the descriptors of {} (user {}), which has more capabilities or has changed its user",
+                    process.name, process.user
+                );
+                let cause = if count.is_some() { GapCause::OnlyCounted } else { GapCause::Impossible };
+                trackers.set_gap(Quantity::Sockets, cause, &message);
+                trackers.set_gap(Quantity::Descriptors, cause, &message);
+                open.hidden = open.hidden.zip(count).map(|(all, count)| all + count);
+            }
         }
+        open
     }
-    let hidden = counted.map(|count| count as f64);
-    let memory = anonymous_memory(processes);
-    let Some(ignore) = ignore else {
-        let totals = [
-            (Quantity::Memory, Some(memory)),
-            (Quantity::Threads, Some(living().map(|it| f64::from(it.threads)).sum())),
-            (Quantity::Processes, Some(processes.len() as f64)),
-            (Quantity::Descriptors, hidden.map(|hidden| hidden + open.count())),
-            (Quantity::Sockets, Some(open.socket_count()).filter(|_| counted == Some(0))),
-        ];
-        for (quantity, total) in totals.into_iter().filter_map(|(quantity, total)| Some((quantity, total?))) {
-            trackers.get(quantity).add_total(millis, total);
-        }
-        return;
-    };
-    let [mut by_process, mut threads, mut names, mut files, mut peers] = std::array::from_fn(|_| Snapshot::new(ignore));
-    let share = memory / living().map(|it| it.memory_bytes as f64).sum::<f64>().max(1.0);
+}
+
+fn living(processes: &[Process]) -> impl Iterator<Item = &Process> {
+    processes.iter().filter(|process| !process.is_zombie)
+}
+
+/// Adds a sample of each quantity.
+pub(super) fn add_totals(trackers: &mut Trackers, millis: i64, processes: &[Process]) {
+    let Open { readable, hidden } = Open::read(trackers, processes);
+    let mut add = |quantity, total| trackers.get(quantity).add_total(millis, total);
+    add(Quantity::Memory, anonymous_memory(processes));
+    add(Quantity::Threads, living(processes).map(|it| f64::from(it.threads)).sum());
+    add(Quantity::Processes, processes.len() as f64);
+    if let Some(hidden) = hidden {
+        add(Quantity::Descriptors, hidden as f64 + readable.count());
+    }
+    if hidden == Some(0) {
+        add(Quantity::Sockets, readable.socket_count());
+    }
+}
+
+/// Adds a sample of each quantity with its sites, and finds the limits. This takes longer than the totals.
+pub(super) fn add_snapshots(trackers: &mut Trackers, millis: i64, processes: &[Process], ignore: &[String]) {
+    let Open { readable, hidden } = Open::read(trackers, processes);
+    let [mut memory, mut threads, mut names, mut files, mut peers] = std::array::from_fn(|_| Snapshot::new(ignore));
+    let share = anonymous_memory(processes) / living(processes).map(|it| it.memory_bytes as f64).sum::<f64>().max(1.0);
     for process in processes {
         let name = without_numbers(&process.name);
-        names.add(&if process.is_zombie { format!("{name} (zombie)") } else { name.clone() }, false, 1.0);
-        if !process.is_zombie {
-            by_process.add(&process.name, false, share * process.memory_bytes as f64);
+        if process.is_zombie {
+            names.add(&format!("{name} (zombie)"), false, 1.0);
+        } else {
+            names.add(&name, false, 1.0);
+            memory.add(&process.name, false, share * process.memory_bytes as f64);
             add_threads(&mut threads, process);
         }
     }
-    open.add_sockets(&mut peers);
-    open.add_files(&mut files, &peers);
-    files.add("hidden descriptors", true, hidden.unwrap_or(0.0));
-    let snapshots = [
-        (Quantity::Memory, Some(by_process)),
-        (Quantity::Threads, Some(threads)),
-        (Quantity::Processes, Some(names)),
-        (Quantity::Descriptors, hidden.map(|_| files)),
-        (Quantity::Sockets, Some(peers).filter(|_| counted == Some(0))),
-    ];
-    for (quantity, snapshot) in snapshots.into_iter().filter_map(|(quantity, snapshot)| Some((quantity, snapshot?))) {
-        trackers.get(quantity).add_snapshot(millis, snapshot);
+    readable.add_sockets(&mut peers);
+    readable.add_files(&mut files, &peers);
+    let mut add = |quantity, snapshot| trackers.get(quantity).add_snapshot(millis, snapshot);
+    add(Quantity::Memory, memory);
+    add(Quantity::Threads, threads);
+    add(Quantity::Processes, names);
+    if let Some(hidden) = hidden {
+        files.add("hidden descriptors", true, hidden as f64);
+        add(Quantity::Descriptors, files);
+    }
+    if hidden == Some(0) {
+        add(Quantity::Sockets, peers);
     }
     set_limits(trackers, processes);
 }
@@ -81,9 +104,9 @@ pub(super) fn measure(trackers: &mut Trackers, millis: i64, processes: &[Process
 /// Returns the anonymous memory. Forked processes share pages, which only their cgroup counts once.
 fn anonymous_memory(processes: &[Process]) -> f64 {
     let sum = processes.iter().map(|process| process.memory_bytes as f64).sum();
+    let [first, _, ..] = processes else { return sum };
     let counted = |(file, field): (&str, &str)| {
-        let statistics = read_cgroup(processes.first().filter(|_| processes.len() > 1)?, file)?;
-        statistics.lines().find_map(|line| line.strip_prefix(field)?.parse::<f64>().ok())
+        read_cgroup(first, file)?.lines().find_map(|line| line.strip_prefix(field)?.parse::<f64>().ok())
     };
     [("memory.stat", "anon "), ("memory/memory.stat", "total_rss ")]
         .into_iter()
@@ -112,10 +135,9 @@ fn without_numbers(name: &str) -> String {
 }
 
 fn set_limits(trackers: &mut Trackers, processes: &[Process]) {
-    let living = || processes.iter().filter(|process| !process.is_zombie);
     let lowest = |limits: &[Option<f64>]| limits.iter().flatten().copied().reduce(f64::min);
     // The limit applies to each process, so the others add to it.
-    let counts: Vec<_> = living().map(|it| (descriptors::count(it).unwrap_or(0), it)).collect();
+    let counts: Vec<_> = living(processes).map(|it| (descriptors::count(it).unwrap_or(0), it)).collect();
     let all: usize = counts.iter().map(|(count, _)| count).sum();
     let fullest = counts.into_iter().max_by_key(|(count, _)| *count);
     let files = fullest.and_then(|(count, process)| Some(process.limit("Max open files")? + (all - count) as f64));
@@ -124,8 +146,9 @@ fn set_limits(trackers: &mut Trackers, processes: &[Process]) {
     // The clients of a server need no local ports.
     let ports = sockets::local_ports().filter(|ports| sockets.latest <= Some(1.05 * ports));
     sockets.limit = lowest(&[files, ports]);
-    let Some(largest) = living().max_by_key(|process| process.threads) else { return };
+    let Some(largest) = living(processes).max_by_key(|process| process.threads) else { return };
     let of_cgroup = ["pids.max", "pids/pids.max"].map(|file| read_cgroup(largest, file)?.trim().parse().ok());
     let tasks = lowest(&[largest.limit("Max processes"), of_cgroup[0], of_cgroup[1]]);
-    (trackers.get(Quantity::Threads).limit, trackers.get(Quantity::Processes).limit) = (tasks, tasks);
+    trackers.get(Quantity::Threads).limit = tasks;
+    trackers.get(Quantity::Processes).limit = tasks;
 }

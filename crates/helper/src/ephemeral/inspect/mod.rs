@@ -10,35 +10,34 @@ mod http;
 mod kernel;
 mod protocol;
 mod runtimes;
+mod schedule;
 mod sockets;
 mod tracker;
 
-use std::{collections::BTreeMap, io::Write, time::Duration};
+use std::{
+    collections::BTreeMap,
+    io::{self, Write},
+    time::Duration,
+};
 
 use chrono::Utc;
 use clap::Args;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::{stop, target};
+use super::{
+    stop,
+    target::{self, Process},
+};
 use crate::ExitStatus;
 use runtimes::Program;
+use schedule::Schedule;
 use soak_api::{
-    checkpoint::{Gap, Quantity, Runtime},
+    checkpoint::{Gap, GapCause, Quantity, Runtime},
     text,
 };
-use tracker::Tracker;
+use tracker::{Snapshot, Tracker};
 
-pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_PROFILE_INTERVAL};
-
-/// Number of profiles in the time for which the inspector has run. Later ones are rarer, because a longer run has wider time intervals.
-const PROFILES_PER_AGE: u32 = 20;
-/// Factor by which the time until the next forced collection exceeds the last one. Pauses then stay below the 99th percentile.
-const REST_FACTOR: u32 = 100;
-/// Number of collections that a judgment needs, and their factor. A run of five minutes then has enough for pauses of half a second.
-const FIRST_COLLECTIONS: u32 = 12;
-const FIRST_REST_FACTOR: u32 = 30;
-/// Factor by which the time until the next search for sites exceeds the processor time of the last one. It grows with the number of sockets.
-const SITES_REST_FACTOR: u32 = 200;
+pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_PROFILE_INTERVAL, SignalState};
 
 /// Arguments of an inspector.
 #[derive(Clone, Debug, Args)]
@@ -63,9 +62,27 @@ impl Trackers {
         self.all.entry(quantity).or_insert_with(|| Tracker::new(self.width))
     }
 
-    fn set_gap(&mut self, quantity: Quantity, message: &str, is_tolerable: bool) {
-        self.get(quantity).gap = Some(Gap { message: text::cut(message, text::MESSAGE), is_tolerable });
+    fn set_gap(&mut self, quantity: Quantity, cause: GapCause, message: &str) {
+        self.get(quantity).gap = Some(Gap { message: text::cut(message, text::MESSAGE), cause });
     }
+
+    /// Adds a snapshot that was just taken, or the reason why it has failed.
+    fn add_result(&mut self, quantity: Quantity, snapshot: io::Result<Snapshot<'_>>) {
+        match snapshot {
+            Ok(snapshot) => self.get(quantity).add_snapshot(Utc::now().timestamp_millis(), snapshot),
+            Err(error) => self.set_gap(quantity, GapCause::Failed, &error.to_string()),
+        }
+    }
+}
+
+/// State of a running inspector.
+struct Inspector {
+    config: Config,
+    schedule: Schedule,
+    trackers: Trackers,
+    program: Option<Program>,
+    /// Whether the program is too young for a signal, and may still be a start script.
+    is_starting: bool,
 }
 
 impl Inspect {
@@ -77,70 +94,112 @@ impl Inspect {
             Ok(stopped) => stopped,
             Err(status) => return status,
         };
-        let mut program = None;
+        let mut inspector = Inspector::new(*self.config);
         let status = tokio::select! {
-            status = inspect(&self.config, &mut program) => status,
+            status = inspector.run() => status,
             () = stopped => ExitStatus::Success,
         };
-        if let Some(program) = program {
+        if let Some(program) = inspector.program {
             program.close().await;
         }
         status
     }
 }
 
-async fn inspect(config: &Config, program: &mut Option<Program>) -> ExitStatus {
-    let mut trackers =
-        Trackers { all: BTreeMap::new(), width: config.interval.as_millis().try_into().unwrap_or(u64::MAX) };
-    let (started, mut ticks) = (Instant::now(), interval(config.interval.max(Duration::from_millis(100))));
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    // A program that has just started gets one interval before its first collection.
-    let (mut profile_at, mut collect_at) = (started, started + config.interval / 2);
-    let (mut sites_at, mut collections) = (started, 0_u32);
-    loop {
-        let now = match program {
-            Some(program) => tokio::select! { now = ticks.tick() => now, () = program.allow_exit() => continue },
-            None => ticks.tick().await,
-        };
-        let (processes, millis) = (target::processes(&config.container), Utc::now().timestamp_millis());
-        if processes.is_empty() || now >= started + config.lifetime {
-            return if processes.is_empty() { ExitStatus::TargetLost } else { ExitStatus::Interrupted };
-        }
-        // The period ends between two ticks, so that microseconds don't decide which one follows.
-        let period = ((now - started) / PROFILES_PER_AGE)
-            .max(2 * config.interval)
-            .min(MAX_PROFILE_INTERVAL)
-            .saturating_sub(config.interval / 2);
-        let is_due = now >= profile_at;
-        if is_due && now >= sites_at {
-            let before = processor_time();
-            kernel::measure(&mut trackers, millis, &processes, Some(&config.ignore));
-            sites_at = now + (SITES_REST_FACTOR * processor_time().saturating_sub(before)).min(MAX_PROFILE_INTERVAL);
-        } else {
-            kernel::measure(&mut trackers, millis, &processes, None);
-        }
-        trackers.get(Quantity::Memory).limit = config.memory_limit;
-        if let Some(gauges) = &config.gauges {
-            gauges::measure(&mut trackers, millis, gauges, &config.ignore).await;
-        }
-        if now >= collect_at {
-            if let Some(old) = program.take_if(|it| !it.is_current(&processes)) {
-                old.close().await;
+impl Inspector {
+    fn new(config: Config) -> Self {
+        let width = config.interval.as_millis().try_into().unwrap_or(u64::MAX);
+        let trackers = Trackers { all: BTreeMap::new(), width };
+        Self { schedule: Schedule::new(config.interval), config, trackers, program: None, is_starting: true }
+    }
+
+    async fn run(&mut self) -> ExitStatus {
+        let started = Instant::now();
+        let mut ticks = interval(self.config.interval.max(Duration::from_millis(100)));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        loop {
+            match &mut self.program {
+                Some(program) => tokio::select! { _ = ticks.tick() => {}, () = program.allow_exit() => {} },
+                None => _ = ticks.tick().await,
             }
-            *program = program.take().or_else(|| Program::find(&processes, config));
-            let pause = match program {
-                Some(program) => program.measure(&mut trackers, &processes, config).await,
-                None => Duration::ZERO,
-            };
-            collections = collections.saturating_add(1);
-            let factor = if collections < FIRST_COLLECTIONS { FIRST_REST_FACTOR } else { REST_FACTOR };
-            collect_at = now + period.max(factor * pause).min(MAX_PROFILE_INTERVAL);
+            // After a long collection, the time of the tick is in the past.
+            let age = started.elapsed();
+            let processes = target::processes(&self.config.container);
+            if processes.is_empty() {
+                return ExitStatus::TargetLost;
+            }
+            if age >= self.config.lifetime {
+                return ExitStatus::Interrupted;
+            }
+            self.count(age, &processes).await;
+            let has_collected = self.collect(started, &processes).await;
+            self.print_sample();
+            if has_collected || self.schedule.are_profiles_due(age) {
+                self.print_profiles();
+            }
+            if self.schedule.are_profiles_due(age) {
+                self.schedule.record_profiles(age);
+            }
         }
-        let values = trackers.all.iter().filter_map(|(quantity, it)| Some((quantity.clone(), it.latest?))).collect();
-        print(Line::Sample { runtime: program.as_ref().map_or(Runtime::Other, |it| it.runtime), values });
-        if is_due {
-            trackers.all.iter().for_each(|(quantity, tracker)| print(Line::Profile(tracker.profile(quantity))));
-            profile_at = now + period;
+    }
+
+    /// Measures the resources that need no runtime.
+    async fn count(&mut self, age: Duration, processes: &[Process]) {
+        let millis = Utc::now().timestamp_millis();
+        if self.schedule.are_sites_due(age) {
+            let before = processor_time();
+            kernel::add_snapshots(&mut self.trackers, millis, processes, &self.config.ignore);
+            self.schedule.record_sites(age, processor_time().saturating_sub(before));
+        } else {
+            kernel::add_totals(&mut self.trackers, millis, processes);
+        }
+        self.trackers.get(Quantity::Memory).limit = self.config.memory_limit;
+        if let Some(gauges) = &self.config.gauges {
+            gauges::measure(&mut self.trackers, millis, gauges, &self.config.ignore).await;
+        }
+    }
+
+    /// Measures the heap and the goroutines if they are due. Returns whether they have changed.
+    async fn collect(&mut self, started: Instant, processes: &[Process]) -> bool {
+        let is_due = self.schedule.is_collection_due(started.elapsed());
+        if is_due || self.is_starting {
+            self.find_program(processes).await;
+        }
+        let Some(program) = &mut self.program else { return false };
+        if !is_due || self.is_starting || !program.has_heap() {
+            return false;
+        }
+        let pause = program.measure(&mut self.trackers, processes, &self.config).await;
+        self.schedule.record_collection(started.elapsed().saturating_sub(pause), pause);
+        true
+    }
+
+    async fn find_program(&mut self, processes: &[Process]) {
+        // A young process may not have loaded its runtime yet.
+        let is_outdated =
+            |old: &mut Program| !old.is_current(processes) || self.is_starting && old.runtime == Runtime::Other;
+        if let Some(old) = self.program.take_if(is_outdated) {
+            // A supervisor may have restarted the process because of the signal.
+            if let Some(signal) = old.failed_signal() {
+                self.config.collections = Collections::after_failed(signal);
+            }
+            old.close().await;
+        }
+        if self.program.is_none() {
+            self.program = Program::find(processes, &self.config);
+        }
+        self.is_starting = self.program.as_ref().is_none_or(|program| program.is_starting(processes));
+    }
+
+    fn print_sample(&self) {
+        let values = self.trackers.all.iter().filter_map(|(quantity, it)| Some((quantity.clone(), it.latest?)));
+        let runtime = self.program.as_ref().map_or(Runtime::Other, |it| it.runtime);
+        print(Line::Sample { runtime, is_starting: self.is_starting, values: values.collect() });
+    }
+
+    fn print_profiles(&self) {
+        for (quantity, tracker) in &self.trackers.all {
+            print(Line::Profile(tracker.profile(quantity)));
         }
     }
 }

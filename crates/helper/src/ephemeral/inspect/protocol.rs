@@ -42,8 +42,15 @@ pub enum Collections {
     /// The spec has turned them off.
     #[default]
     Unwanted,
-    /// The administrator doesn't allow them, for this reason.
+    /// The administrator doesn't allow them, or a signal has failed. The string has the reason.
     Denied(String),
+}
+
+impl Collections {
+    /// Returns the value for a program that has opened nothing on a signal.
+    pub fn after_failed(signal: &str) -> Self {
+        Self::Denied(format!("the program handles {signal} itself; set forceCollections: false"))
+    }
 }
 
 /// Line of the log.
@@ -51,11 +58,30 @@ pub enum Collections {
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Line {
     /// Latest values.
-    Sample { runtime: Runtime, values: BTreeMap<Quantity, f64> },
+    Sample {
+        runtime: Runtime,
+        /// Whether the container has no program yet that is old enough to say which runtime it has.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_starting: bool,
+        values: BTreeMap<Quantity, f64>,
+    },
     /// Course of a quantity since the start. It replaces all earlier ones, so a reader needs only the end of the log.
     Profile(Profile),
     /// Forced garbage collection.
     Collection { at: DateTime<Utc>, milliseconds: u32 },
+    /// Signal that is sent at a time.
+    Signal { name: String, at: DateTime<Utc>, state: SignalState },
+}
+
+/// State of a signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SignalState {
+    /// The signal is about to be sent. If the program exits, this is the last state.
+    Announced,
+    /// The runtime has opened its debugger or its socket, or the signal could not be sent.
+    Harmless,
+    /// The runtime has opened nothing, so the program may handle the signal itself.
+    Unanswered,
 }
 
 impl Line {

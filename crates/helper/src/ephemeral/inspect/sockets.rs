@@ -41,7 +41,8 @@ pub(super) struct Socket {
 impl Socket {
     fn parse(protocol: Protocol, line: &str) -> Option<Self> {
         let mut fields = line.split_ascii_whitespace().skip(1);
-        let (local, remote) = (parse_address(fields.next()?)?, parse_address(fields.next()?)?);
+        let local = parse_address(fields.next()?)?;
+        let remote = parse_address(fields.next()?)?;
         let state = usize::from_str_radix(fields.next()?, 16).ok()?;
         Some(Self { protocol, local, remote, state, inode: fields.nth(5)?.parse().ok()? })
     }
@@ -58,6 +59,12 @@ impl Socket {
             }
             Protocol::Tcp => format!("TCP to {} ({state})", self.remote),
         }
+    }
+
+    /// Returns the address of the server to which the socket is connected.
+    pub(super) fn peer(&self, server_ports: &[u16]) -> Option<IpAddr> {
+        let is_accepted = self.protocol == Protocol::Tcp && server_ports.contains(&self.local.port());
+        if is_accepted || self.remote.port() == 0 { None } else { Some(self.remote.ip()) }
     }
 
     /// Returns the address at which a process of the pod reaches this server.

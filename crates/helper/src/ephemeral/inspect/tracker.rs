@@ -1,6 +1,6 @@
 //! Course of one quantity and of its sites, in a size that doesn't depend on the time.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
 use soak_analysis::late_rise;
 use soak_api::{
@@ -20,6 +20,7 @@ const OWN_SITES: usize = 3;
 struct Share {
     value: f64,
     is_generic: bool,
+    peer: Option<IpAddr>,
     /// Largest stack, with its value.
     stack: (Vec<Frame>, f64),
 }
@@ -44,10 +45,19 @@ impl<'a> Snapshot<'a> {
         self.add_stack(name, is_generic, value, &[]);
     }
 
+    /// Adds sockets whose name can have the address of a peer.
+    pub(super) fn add_peer(&mut self, name: &str, peer: Option<IpAddr>, value: f64) {
+        self.add(name, false, value);
+        if let Some(share) = self.shares.get_mut(name) {
+            share.peer = peer;
+        }
+    }
+
     /// Adds all sites of another snapshot as one generic site.
     pub(super) fn add_part(&mut self, name: &str, part: &Snapshot<'_>) {
         self.add(name, true, part.total - part.ignored);
-        (self.total, self.ignored) = (self.total + part.ignored, self.ignored + part.ignored);
+        self.total += part.ignored;
+        self.ignored += part.ignored;
     }
 
     /// Adds a stack, innermost frame first.
@@ -60,7 +70,8 @@ impl<'a> Snapshot<'a> {
             return;
         }
         let share = self.shares.entry(text::cut(name, Profile::MAX_NAME_BYTES)).or_default();
-        (share.value, share.is_generic) = (share.value + value, is_generic);
+        share.value += value;
+        share.is_generic = is_generic;
         if value > share.stack.1 {
             let own = |frame: &soak_pprof::Frame<'_>| Frame {
                 function: text::cut(&frame.function, Profile::MAX_NAME_BYTES),
@@ -77,11 +88,19 @@ impl<'a> Snapshot<'a> {
         }
     }
 
+    /// Keeps `count` sites. Up to half of the places go to sites of the program, because a small object of it often holds large arrays.
     fn keep_largest(&mut self, count: usize, is_kept: impl Fn(&str) -> bool) {
         let mut all: Vec<_> = std::mem::take(&mut self.shares).into_iter().collect();
         all.sort_by(|(_, one), (_, other)| other.value.total_cmp(&one.value));
-        let kept = all.into_iter().enumerate().filter(|(rank, (name, _))| *rank < count || is_kept(name));
-        self.shares = kept.map(|(_, share)| share).collect();
+        let mut own_places = all.iter().filter(|(_, share)| !share.is_generic).count().min(count / 2);
+        let mut other_places = count - own_places;
+        for (name, share) in all {
+            let places = if share.is_generic || own_places == 0 { &mut other_places } else { &mut own_places };
+            if *places > 0 || is_kept(&name) {
+                *places = places.saturating_sub(1);
+                self.shares.insert(name, share);
+            }
+        }
     }
 
     #[cfg(test)]
@@ -128,15 +147,16 @@ impl Tracker {
     }
 
     pub(super) fn add_snapshot(&mut self, millis: i64, mut snapshot: Snapshot<'_>) {
-        (self.latest, self.has_ignored_sites) = (Some(snapshot.total), snapshot.ignored > 0.0);
+        self.latest = Some(snapshot.total);
+        self.has_ignored_sites = snapshot.ignored > 0.0;
         self.total.record(millis, (snapshot.total - snapshot.ignored).max(0.0));
         snapshot.keep_largest(MAX_TRACKED / 2, |name| self.sites.contains_key(name));
         for site in self.sites.values_mut().filter(|site| !snapshot.shares.contains_key(&site.name)) {
             site.track.record(millis, 0.0);
         }
-        for (name, Share { value, is_generic, stack: (stack, _) }) in snapshot.shares {
+        for (name, Share { value, is_generic, peer, stack: (stack, _) }) in snapshot.shares {
             let track = self.sites.remove(&name).map_or_else(|| self.empty.clone(), |site| site.track);
-            let site = self.sites.entry(name.clone()).or_insert(Site { name, stack, is_generic, track });
+            let site = self.sites.entry(name.clone()).or_insert(Site { name, stack, is_generic, peer, track });
             site.track.record(millis, value);
         }
         self.empty.record(millis, 0.0);
@@ -172,6 +192,18 @@ mod tests {
         super::protocol::{Line, MAX_LINE_BYTES},
         *,
     };
+
+    #[test]
+    fn small_class_of_program_is_tracked_among_larger_ones_of_runtime() {
+        let mut tracker = Tracker::new(5_000);
+        for round in 1..20 {
+            let mut snapshot = Snapshot::default();
+            (0..500).for_each(|class| snapshot.add(&format!("java.Class{class}"), true, 1e6));
+            snapshot.add("shop.Receipt", false, f64::from(16 * round));
+            tracker.add_snapshot(i64::from(round) * 5_000, snapshot);
+        }
+        assert_eq!(tracker.profile(&Quantity::Heap).sites[0].name, "shop.Receipt");
+    }
 
     #[test]
     fn month_of_changing_sites_fits_into_line_and_names_leak() {

@@ -124,6 +124,7 @@ fn describe(kind: FailureKind<'_>) -> String {
         FailureKind::Part(Cause::Check { check }) => format!("check {check}"),
         FailureKind::Part(Cause::Load { load }) => format!("load {load}"),
         FailureKind::Part(Cause::FailedRequests { load }) => format!("requests of load {load}"),
+        FailureKind::Part(Cause::Signal) => "signal of an inspector".to_owned(),
         FailureKind::Part(Cause::Other) => "other".to_owned(),
         FailureKind::Reason(reason) => reason.to_string(),
     }

@@ -60,6 +60,38 @@ fn failed_requests_are_counted_by_phase() {
 }
 
 #[test]
+fn fault_is_named_before_phase_and_its_end_is_no_recovery() {
+    let mut records = with_failed_check(json!({
+        "name": "errors", "outcome": "Failed", "message": "", "metric": "loads.shop", "statistic": "FailureRate", "value": 0.5, "max": 0,
+    }));
+    let impact = json!({"phase": "switch", "step": "pause-primary", "failedRequests": 50, "after": {"requests": 40, "failures": 40}});
+    let load = json!({"name": "shop", "total": {"requests": 100, "failures": 50}, "failuresByPhase": {"switch": 50}, "faults": [impact]});
+    let mut load: soak_api::records::LoadRecord = serde_json::from_value(load).unwrap();
+    load.faults[0].phase.clone_from(&create_report(&records, None).faults[0].counts.phase);
+    records.cycles[0].loads = vec![load.clone()];
+    records.summary.as_mut().unwrap().loads = vec![load];
+    let report = create_report(&records, None);
+    assert!(report.cause.ends_with(", all during the fault pause-primary."), "{}", report.cause);
+    assert!(report.faults[0].lacks_recovery);
+}
+
+#[test]
+fn long_forced_collection_is_named_next_to_failed_check() {
+    for (milliseconds, is_named) in [(1_500, true), (20, false)] {
+        let at = run("tonight", SampleOptions::default()).cycles[0].started_at;
+        let mut records = with_failed_check(json!({
+            "name": "latency", "outcome": "Failed", "message": "slow", "metric": "loads.shop.latency", "statistic": "P99",
+            "value": 1.4, "max": 1, "unit": "s", "periods": [{"from": at, "until": at}],
+        }));
+        let collections = vec![soak_api::records::Collection { pod: "shop-0".into(), at, milliseconds }];
+        records.cycles[0].monitors = vec![soak_api::records::MonitorRecord { collections, ..Default::default() }];
+        let report = create_report(&records, None);
+        assert_eq!(report.cause.contains("a forced collection took"), is_named, "{}", report.cause);
+        assert_eq!(report.verdict.phase, RunPhase::Failed);
+    }
+}
+
+#[test]
 fn leak_has_one_rate_and_comes_first() {
     let mut records = with_failed_check(json!({
         "name": "leak", "outcome": "Failed", "message": "", "metric": "monitors.usage.memory", "statistic": "GrowthPerHour",

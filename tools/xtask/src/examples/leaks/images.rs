@@ -21,6 +21,8 @@ use crate::{
 const JAVA_MODULES: &str =
     "java.desktop,java.instrument,java.management,java.naming,java.rmi,java.security.jgss,java.sql,jdk.httpserver";
 
+const NODE_VERSION: &str = "24";
+
 fn source(path: &str) -> PathBuf {
     workspace::root().join("examples/leaks").join(path)
 }
@@ -108,10 +110,7 @@ pub fn java() -> Result<PathBuf> {
 
 /// Builds the image `localhost/leaks-node:1` with npm and the example.
 pub fn node() -> Result<PathBuf> {
-    let installed = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
-        .map(|it| it.join("node"))
-        .find(|it| it.exists());
-    let program = fs::canonicalize(installed.context("this benchmark needs Node.js 20 or later with npm")?)?;
+    let program = tools::install_from_conda("nodejs", NODE_VERSION, "node")?;
     let prefix = program.ancestors().nth(2).context("Node.js has no directory")?;
     let (npm, shop) = (prefix.join("lib/node_modules/npm"), output("node")?);
     for file in ["package.json", "server.js"] {
@@ -120,6 +119,7 @@ pub fn node() -> Result<PathBuf> {
     let install = ["install", "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock", "--loglevel=error"];
     let (script, prefix) = (text(&npm.join("bin/npm-cli.js")), format!("--prefix={}", shop.display()));
     workspace::run(&text(&program), &[&[script.as_str(), &prefix], &install[..]].concat(), &[])?;
-    let spec = with_shell("node").user(USER).file(&program, "bin/node", 0o755).libraries(&program)?;
+    let spec =
+        with_shell("node").user(USER).file(&program, "bin/node", 0o755).libraries(&program)?.own_libraries(&program)?;
     image::build(&spec.directory(&npm, "npm")?.directory(&shop, "shop")?)
 }

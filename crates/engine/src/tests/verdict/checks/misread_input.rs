@@ -74,7 +74,12 @@ fn output_of_some_cycles_is_judged_on_these_cycles() {
 #[test]
 fn output_that_cannot_be_read_prevents_success() {
     let unread = StepResult { has_unread_outputs: true, ..StepResult::succeeded() };
-    for bad in [unread, returning(json!({"x": "n/a"}))] {
+    let mentioning = |name: &str| StepResult { mentioned_names: [name.into()].into(), ..StepResult::succeeded() };
+    let world = World::new(spec(2, check(json!({"statistic": "Max", "max": 100}))));
+    let status =
+        execute_with(world, |cycle, _| if cycle == 2 { mentioning("skipped") } else { returning(json!({"x": 10})) });
+    expect(&status, Succeeded, "1 of 2 cycles had the output");
+    for bad in [unread, mentioning("x"), returning(json!({"x": "n/a"}))] {
         let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
         let status = execute_with(world, |cycle, _| if cycle == 2 { bad.clone() } else { returning(json!({"x": 10})) });
         expect(&status, Inconclusive, "in 1 of the cycles, the output was missing");

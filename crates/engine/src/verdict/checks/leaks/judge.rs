@@ -2,7 +2,8 @@
 
 use soak_analysis::{Course, Trend, late_rise, trend};
 use soak_api::{
-    checkpoint::{Inspection, Profile, Quantity, Runtime, Site},
+    checkpoint::{Gap, GapCause, Inspection, Profile, Quantity, Runtime, Site},
+    spec::monitor::PodLeaksMonitor,
     unit::Unit,
 };
 
@@ -11,6 +12,10 @@ const MEBIBYTE: f64 = 1_048_576.0;
 const WARM_UP_HOURS: f64 = 1.0;
 /// Time within which growing memory must reach its limit to fail during the warm-up, in hours.
 const NEAR_HOURS: f64 = 1.0;
+/// Number of collections that show the course of a heap.
+const MIN_COLLECTIONS: u32 = 12;
+/// Smallest growth for which a class of the program is named, in bytes.
+const MIN_CLASS_GROWTH: f64 = 1_024.0;
 
 /// Result for one resource, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +30,7 @@ pub(super) enum Judgment {
 /// Judgment of one resource of one container.
 #[derive(Clone, Copy)]
 pub(super) struct Finding<'a> {
-    pub(super) life: &'a Inspection,
+    pub(super) inspection: &'a Inspection,
     pub(super) profile: &'a Profile,
     pub(super) judgment: Judgment,
     pub(super) trend: Trend,
@@ -37,12 +42,33 @@ impl Finding<'_> {
     /// Returns the time for which the container must run for a decision.
     pub(super) fn hours_to_decide(&self) -> Option<f64> {
         let hours = match self.trend.course {
+            Course::TooShort(hours) if self.profile.quantity == Quantity::Heap => {
+                let rest = f64::from(self.inspection.pause_milliseconds) * f64::from(Inspection::MIN_REST_FACTOR);
+                return Some(hours.max(f64::from(MIN_COLLECTIONS) * rest / 3_600_000.0));
+            }
             Course::TooShort(hours) => return Some(hours),
             Course::Unclear(hours) => hours,
+            Course::Steady if self.profile.quantity == Quantity::Memory => self.trend.hours,
             Course::Steady => 3.0 * self.trend.hours,
             Course::Level | Course::AtLimit => return None,
         };
-        Some(if self.profile.quantity == Quantity::Memory { hours.max(1.25 * WARM_UP_HOURS) } else { hours })
+        if self.profile.quantity != Quantity::Memory {
+            return Some(hours);
+        }
+        if is_garbage(self) {
+            return None;
+        }
+        // A fifth more covers the last time interval, which doesn't count yet.
+        let until_near = self.hours_to_near_limit().map_or(f64::INFINITY, |left| self.trend.hours + left);
+        Some(hours.max(1.2 * until_near.min(WARM_UP_HOURS)))
+    }
+
+    /// Returns the time until the memory is so near its limit that steady growth is a leak. Some runtimes collect their garbage before.
+    fn hours_to_near_limit(&self) -> Option<f64> {
+        if self.inspection.runtime.collects_late() {
+            return None;
+        }
+        Some((self.hours_to_limit()? - NEAR_HOURS).max(0.0))
     }
 
     /// Returns the time until the resource reaches its own limit.
@@ -54,23 +80,23 @@ impl Finding<'_> {
     /// Returns whether this is the warm-up of a container that approaches the level of an older, clean one.
     fn warms_up_like(&self, older: &Self) -> bool {
         older.judgment == Judgment::Clean
-            && (&older.life.image, &older.profile.quantity) == (&self.life.image, &self.profile.quantity)
+            && (&older.inspection.image, &older.profile.quantity) == (&self.inspection.image, &self.profile.quantity)
             && older.trend.hours >= 1.5 * self.trend.hours
             && self.trend.level <= 1.15 * older.trend.level
     }
 }
 
-/// Returns the findings for all resources that `ignore` doesn't name, worst first.
-pub(super) fn judge<'a>(lives: &[&'a Inspection], ignore: &[String]) -> Vec<Finding<'a>> {
-    let is_judged = |profile: &&Profile| !ignore.contains(&profile.quantity.to_string());
-    let of_life = |life: &&'a Inspection| {
-        let life = *life;
-        life.profiles.iter().filter(is_judged).filter_map(move |profile| judge_profile(life, profile))
-    };
-    let all: Vec<Finding<'a>> = lives.iter().flat_map(of_life).collect();
+/// Returns the findings for all resources that a monitor doesn't ignore, worst first.
+pub(super) fn judge<'a>(inspections: &[&'a Inspection], monitor: &PodLeaksMonitor) -> Vec<Finding<'a>> {
+    let mut all: Vec<Finding<'a>> = Vec::new();
+    for inspection in inspections {
+        let judged = inspection.profiles.iter().filter(|it| !monitor.ignore.contains(&it.quantity.to_string()));
+        all.extend(judged.filter_map(|profile| judge_profile(inspection, profile, monitor)));
+    }
     let excuse = |finding: &Finding<'a>| {
         let is_growth = finding.judgment >= Judgment::Undecided && finding.trend.course != Course::AtLimit;
-        let warms_up = is_growth && !finding.life.ran_out_of_memory && all.iter().any(|it| finding.warms_up_like(it));
+        let warms_up =
+            is_growth && !finding.inspection.ran_out_of_memory && all.iter().any(|it| finding.warms_up_like(it));
         Finding { judgment: if warms_up { Judgment::TooShort } else { finding.judgment }, ..*finding }
     };
     let mut findings: Vec<_> = all.iter().map(excuse).collect();
@@ -84,12 +110,22 @@ pub(super) fn judge<'a>(lives: &[&'a Inspection], ignore: &[String]) -> Vec<Find
 }
 
 /// Returns the finding for a resource, or `None` if it has no samples and needs none.
-fn judge_profile<'a>(life: &'a Inspection, profile: &'a Profile) -> Option<Finding<'a>> {
-    let amount = amount(life, &profile.quantity);
+fn judge_profile<'a>(
+    inspection: &'a Inspection,
+    profile: &'a Profile,
+    monitor: &PodLeaksMonitor,
+) -> Option<Finding<'a>> {
+    let amount = amount(inspection, &profile.quantity);
     let total = trend(&profile.total.series, amount, profile.limit);
-    let finding = |judgment, trend| Finding { life, profile, judgment, trend, site: find_site(profile, &trend) };
+    let finding = |judgment, trend| Finding {
+        inspection,
+        profile,
+        judgment,
+        trend,
+        site: find_site(inspection, profile, &trend),
+    };
     let judgment = match total.course {
-        _ if is_cause_of_kill(life, profile) => Judgment::Leak,
+        _ if is_cause_of_kill(inspection, profile) => Judgment::Leak,
         Course::Steady | Course::AtLimit if profile.quantity == Quantity::Memory => {
             judge_memory(&finding(Judgment::Undecided, total))
         }
@@ -99,26 +135,50 @@ fn judge_profile<'a>(life: &'a Inspection, profile: &'a Profile) -> Option<Findi
         Course::TooShort(_) => Judgment::TooShort,
     };
     // The noise of the other sites can hide a leak. Only the processes have sites of memory, and they have no less noise.
-    let sites = profile.sites.iter().filter(|_| judgment < Judgment::Leak && profile.quantity != Quantity::Memory);
-    let mut trends = sites.map(|site| trend(&site.track.series, amount.max(total.level / 100.0), None));
-    if let Some(site) = trends.find(|it| it.course == Course::Steady) {
+    let mut trends = profile.sites.iter().map(|site| trend(&site.track.series, amount.max(total.level / 100.0), None));
+    if judgment < Judgment::Leak
+        && profile.quantity != Quantity::Memory
+        && let Some(site) = trends.find(|it| it.course == Course::Steady)
+    {
         // A full cache can change its content without growing.
         let judgment = if total.rise >= site.rise / 2.0 { Judgment::Leak } else { Judgment::Undecided };
         return Some(finding(judgment, Trend { level: total.level, ..site }));
     }
     match &profile.gap {
-        Some(gap) if judgment <= Judgment::Clean && lacks_samples(life, &total) => {
-            (!gap.is_tolerable).then(|| finding(Judgment::Unmeasured, total))
+        Some(gap) if judgment <= Judgment::Clean && lacks_samples(inspection, &total) => {
+            let is_needed = !is_tolerable(gap, &profile.quantity, inspection.runtime, monitor);
+            is_needed.then(|| finding(Judgment::Unmeasured, total))
         }
         _ => Some(finding(judgment, total)),
     }
 }
 
+/// Returns whether a run can succeed without the samples of a resource, because another one shows its leaks too, or the spec says so.
+fn is_tolerable(gap: &Gap, quantity: &Quantity, runtime: Runtime, monitor: &PodLeaksMonitor) -> bool {
+    match (quantity, gap.cause) {
+        // Each socket is a descriptor, and each goroutine has a stack in memory.
+        (_, GapCause::Tolerated | GapCause::Unwanted | GapCause::OtherProcesses | GapCause::OnlyCounted)
+        | (Quantity::Sockets | Quantity::Goroutines, _) => true,
+        // The memory of a Go program follows its heap closely.
+        (Quantity::Heap, _) => runtime == Runtime::Go && monitor.pprof_port.is_none(),
+        _ => false,
+    }
+}
+
+/// Returns whether the growth of a resource can be garbage that the runtime hasn't collected yet.
+pub(super) fn is_garbage(Finding { inspection, profile, .. }: &Finding<'_>) -> bool {
+    profile.quantity == Quantity::Memory && inspection.runtime.collects_late() && !has_heap(inspection)
+}
+
+fn has_heap(inspection: &Inspection) -> bool {
+    inspection.profile(&Quantity::Heap).is_some_and(|heap| !heap.total.series.is_empty())
+}
+
 /// Returns the smallest growth after the warm-up that is a leak. Pools, compilers and allocators cause smaller ones.
-fn amount(life: &Inspection, quantity: &Quantity) -> f64 {
-    let has_heap = life.profile(&Quantity::Heap).is_some_and(|heap| heap.gap.is_none());
+fn amount(inspection: &Inspection, quantity: &Quantity) -> f64 {
+    let has_whole_heap = inspection.profile(&Quantity::Heap).is_some_and(|heap| heap.gap.is_none());
     match quantity {
-        Quantity::Memory if has_heap => 24.0 * MEBIBYTE,
+        Quantity::Memory if has_whole_heap => 24.0 * MEBIBYTE,
         Quantity::Memory => 8.0 * MEBIBYTE,
         Quantity::Processes => 20.0,
         Quantity::Threads => 50.0,
@@ -128,17 +188,20 @@ fn amount(life: &Inspection, quantity: &Quantity) -> f64 {
 }
 
 /// Judges memory that grows steadily or has reached its limit. It includes garbage and caches, so a short run proves a leak only if the
-/// limit is near. The JVM and Node.js collect their garbage before that.
+/// limit is near.
 fn judge_memory(finding: &Finding<'_>) -> Judgment {
-    let is_near = finding.hours_to_limit().is_some_and(|hours| hours <= NEAR_HOURS)
-        && !matches!(finding.life.runtime, Runtime::Jvm | Runtime::Node);
-    let is_proven = finding.trend.course == Course::Steady && (is_near || finding.trend.hours >= WARM_UP_HOURS);
+    let is_near = finding.hours_to_near_limit().is_some_and(|hours| hours <= 0.0);
+    let is_proven = finding.trend.course == Course::Steady
+        && !is_garbage(finding)
+        && (is_near || finding.trend.hours >= WARM_UP_HOURS);
     if is_proven { Judgment::Leak } else { Judgment::Undecided }
 }
 
 /// Returns whether the heap or the memory has grown by a large part of the limit before the container was killed for lack of memory.
-fn is_cause_of_kill(life: &Inspection, profile: &Profile) -> bool {
-    let Some(memory) = life.profile(&Quantity::Memory).filter(|_| life.ran_out_of_memory) else { return false };
+fn is_cause_of_kill(inspection: &Inspection, profile: &Profile) -> bool {
+    let Some(memory) = inspection.profile(&Quantity::Memory).filter(|_| inspection.ran_out_of_memory) else {
+        return false;
+    };
     let limit = memory.limit.unwrap_or(memory.total.last);
     matches!(profile.quantity, Quantity::Heap | Quantity::Memory)
         && memory.total.last >= 0.6 * limit
@@ -146,17 +209,17 @@ fn is_cause_of_kill(life: &Inspection, profile: &Profile) -> bool {
 }
 
 /// Returns whether a resource was measured for less than most of the container's time.
-fn lacks_samples(life: &Inspection, total: &Trend) -> bool {
-    matches!(total.course, Course::TooShort(_)) || total.hours < 0.6 * hours(life)
+fn lacks_samples(inspection: &Inspection, total: &Trend) -> bool {
+    matches!(total.course, Course::TooShort(_)) || total.hours < 0.6 * hours(inspection)
 }
 
 /// Returns the time for which a container was inspected.
-pub(super) fn hours(life: &Inspection) -> f64 {
-    life.profile(&Quantity::Memory).map_or(0.0, |memory| trend(&memory.total.series, f64::INFINITY, None).hours)
+pub(super) fn hours(inspection: &Inspection) -> f64 {
+    inspection.profile(&Quantity::Memory).map_or(0.0, |memory| trend(&memory.total.series, f64::INFINITY, None).hours)
 }
 
 /// Returns the site that has grown most. A site of the program explains more than the arrays that it keeps, although it is smaller.
-fn find_site<'a>(profile: &'a Profile, total: &Trend) -> Option<&'a Site> {
+fn find_site<'a>(inspection: &Inspection, profile: &'a Profile, total: &Trend) -> Option<&'a Site> {
     let is_running = matches!(total.course, Course::Steady | Course::Unclear(_));
     let growth =
         |site: &Site| if is_running { late_rise(&site.track.series) } else { site.track.last - site.track.first };
@@ -168,9 +231,11 @@ fn find_site<'a>(profile: &'a Profile, total: &Trend) -> Option<&'a Site> {
             .filter(|site| is_candidate(site))
             .max_by(|one, other| growth(one).total_cmp(&growth(other)))
     };
-    let is_steady = |site: &Site| !is_running || trend(&site.track.series, all / 200.0, None).course == Course::Steady;
-    let own =
-        |site: &Site| !site.is_generic && growth(site) >= all / 200.0 && (growth(site) >= all / 4.0 || is_steady(site));
+    // An object of a few bytes can keep a large array.
+    let has_classes = inspection.runtime == Runtime::Jvm && profile.quantity == Quantity::Heap;
+    let least = if has_classes && is_running { MIN_CLASS_GROWTH.min(all / 200.0) } else { all / 200.0 };
+    let is_steady = |site: &Site| !is_running || trend(&site.track.series, least, None).course == Course::Steady;
+    let own = |site: &Site| !site.is_generic && growth(site) >= least && (growth(site) >= all / 4.0 || is_steady(site));
     let has_grown = all > 0.0 && total.course != Course::Level;
     has_grown.then(|| largest(&own).or_else(|| largest(&|site| growth(site) >= all / 4.0)))?
 }

@@ -3,18 +3,26 @@
 //!
 //! This folder may use the inspections of monitors and the totals of loads.
 
+mod advice;
 mod describe;
 mod judge;
+mod per_request;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use describe::{describe, first_limit, noun};
-use judge::{Finding, Judgment, hours, judge};
+use chrono::{DateTime, Utc};
+
+use advice::RunTime;
+use describe::{describe, describe_gap, first_limit, noun};
+use judge::{Finding, Judgment, hours};
+use per_request::growth_per_request;
 use soak_api::{
     RunState,
-    checkpoint::{CheckResult, CheckStatus, Evidence, Inspection, LeakEvidence, Outcome, Quantity},
+    checkpoint::{
+        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, Outcome, Profile, Quantity,
+    },
     format,
     spec::criteria::Statistic,
 };
@@ -24,27 +32,45 @@ use soak_plan::{
 };
 
 /// Returns the results of all `podLeaks` monitors.
-pub(super) fn evaluate(plan: &Plan, status: &RunState, observations: &Observations) -> Vec<CheckResult> {
+pub(super) fn evaluate(
+    plan: &Plan,
+    status: &RunState,
+    observations: &Observations,
+    now: DateTime<Utc>,
+) -> Vec<CheckResult> {
+    let started_at = status.started_at.unwrap_or(now);
+    let first_cycle_at = status.alerts.as_ref().and_then(|it| it.first_cycle_at).unwrap_or(started_at);
+    let run = RunTime { started_at, first_cycle_at, now };
     let evaluate = |monitor: &MonitorPlan| {
-        let (stored, observation) = (stored(monitor, status), observations.monitors.get(&monitor.name));
-        conclude(monitor, &merge(stored, observation), observation, request_rate(status))
+        let observation = observations.monitors.get(&monitor.name);
+        conclude(monitor, &merge(stored(monitor, status), observation), observation, &status.loads, &run)
     };
     plan.monitors.iter().filter(|monitor| monitor.finds_leaks()).map(evaluate).collect()
 }
 
-/// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and further bad ones.
+/// Describes a measurement without which the check of a monitor can't succeed, and that time won't make possible.
+pub(crate) fn find_obstacle(monitor: &MonitorPlan, observation: &MonitorObservation) -> Option<String> {
+    let is_impossible = |profile: &Profile| profile.gap.as_ref().is_some_and(|gap| gap.cause == GapCause::Impossible);
+    let mut inspections = merge(&[], Some(observation));
+    inspections.retain(|inspection| inspection.profiles.iter().any(is_impossible));
+    let findings = judge(&inspections, monitor);
+    findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.profile)).map(describe_gap)
+}
+
+/// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and other bad ones.
 pub(crate) fn select(
     monitor: &MonitorPlan,
     stored: &[Inspection],
     observation: Option<&MonitorObservation>,
     count: usize,
 ) -> Vec<Inspection> {
-    let lives = merge(stored, observation);
-    let findings = judge(&lives, ignored(monitor));
-    let longest = lives.iter().copied().max_by(|one, other| hours(one).total_cmp(&hours(other)));
-    let (mut by_findings, mut seen) = (findings.iter().map(|it| it.life), BTreeSet::new());
+    let inspections = merge(stored, observation);
+    let findings = judge(&inspections, monitor);
+    let longest = inspections.iter().copied().max_by(|one, other| hours(one).total_cmp(&hours(other)));
+    let mut by_findings = findings.iter().map(|it| it.inspection);
+    let mut seen = BTreeSet::new();
     let all = by_findings.next().into_iter().chain(longest).chain(by_findings);
-    all.filter(|life| seen.insert(&life.id)).take(count).cloned().collect()
+    all.filter(|inspection| seen.insert(&inspection.id)).take(count).cloned().collect()
 }
 
 /// Returns the inspections of a monitor for its summary.
@@ -60,86 +86,77 @@ fn stored<'a>(monitor: &MonitorPlan, status: &'a RunState) -> &'a [Inspection] {
     status.monitors().iter().find(|it| it.name == monitor.name).map_or(&[], |it| &it.inspections)
 }
 
-fn ignored(monitor: &MonitorPlan) -> &[String] {
-    if let Source::PodLeaks(it) = &monitor.source { &it.ignore } else { &[] }
+fn judge<'a>(inspections: &[&'a Inspection], monitor: &MonitorPlan) -> Vec<Finding<'a>> {
+    if let Source::PodLeaks(fields) = &monitor.source { judge::judge(inspections, fields) } else { Vec::new() }
 }
 
 /// Returns the latest state of each inspection. After a restart of the operator, the observed one is behind until its log is read.
 fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservation>) -> Vec<&'a Inspection> {
-    let progress =
-        |life: &Inspection| (life.profiles.len(), life.profile(&Quantity::Memory).and_then(|it| it.total.series.end()));
-    let mut lives: BTreeMap<&str, &Inspection> = stored.iter().map(|life| (&*life.id, life)).collect();
-    for life in observation.iter().flat_map(|it| &it.inspections.latest) {
-        if lives.get(&*life.id).is_none_or(|known| progress(known) <= progress(life)) {
-            lives.insert(&life.id, life);
+    let progress = |inspection: &Inspection| {
+        (inspection.profiles.len(), inspection.profile(&Quantity::Memory).and_then(|it| it.total.series.end()))
+    };
+    let mut inspections: BTreeMap<&str, &Inspection> =
+        stored.iter().map(|inspection| (&*inspection.id, inspection)).collect();
+    for inspection in observation.iter().flat_map(|it| &it.inspections.latest) {
+        if inspections.get(&*inspection.id).is_none_or(|known| progress(known) <= progress(inspection)) {
+            inspections.insert(&inspection.id, inspection);
         }
     }
-    lives.into_values().collect()
-}
-
-/// Returns the requests per hour if the run has only one load.
-#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-fn request_rate(status: &RunState) -> Option<f64> {
-    let [load] = &status.loads[..] else { return None };
-    let rate = load.totals.total().requests as f64 / load.totals.seconds(load.workers) * 3_600.0;
-    Some(rate).filter(|rate| rate.is_normal())
+    inspections.into_values().collect()
 }
 
 fn conclude(
     monitor: &MonitorPlan,
-    lives: &[&Inspection],
+    inspections: &[&Inspection],
     observation: Option<&MonitorObservation>,
-    request_rate: Option<f64>,
+    loads: &[LoadStatus],
+    run: &RunTime,
 ) -> CheckResult {
-    let findings = judge(lives, ignored(monitor));
+    let findings = judge(inspections, monitor);
     let skipped = observation.map_or(0, |it| it.inspections.skipped_pods);
     let result = |outcome, message, evidence| CheckResult {
         status: CheckStatus { name: format!("{}/leaks", monitor.name), outcome, message },
         evidence,
     };
     let Some(worst) = find_worst(&findings) else {
-        let (metric, leak) = (format!("monitors.{}", monitor.name), Some(Box::default()));
-        let evidence =
-            Evidence { metric, leak, samples: findings.iter().map(samples).max().unwrap_or(0), ..Evidence::default() };
+        let evidence = Evidence {
+            metric: format!("monitors.{}", monitor.name),
+            leak: Some(Box::default()),
+            samples: findings.iter().map(samples).max().unwrap_or(0),
+            ..Evidence::default()
+        };
         if findings.is_empty() {
             let cause =
                 observation.and_then(|it| it.error.as_ref()).map_or("check the selector and the container", |it| &it.1);
             return result(Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
         }
-        return result(Outcome::Succeeded, describe_success(lives, &findings, skipped), evidence);
+        return result(Outcome::Succeeded, describe_success(inspections, &findings, skipped), evidence);
     };
-    // The load reaches all pods that run at the same time.
-    let end = |it: &Finding<'_>| it.profile.total.series.end().unwrap_or(0);
-    let is_peer = |it: &&Finding<'_>| {
-        let tolerance = 2 * worst.profile.total.series.width();
-        it.profile.quantity == worst.profile.quantity
-            && it.judgment == Judgment::Leak
-            && end(it).abs_diff(end(worst)) <= tolerance
-    };
-    let growth: f64 = findings.iter().filter(is_peer).map(|it| it.trend.per_hour).sum();
-    let per_request = request_rate.map(|rate| growth / rate).filter(|it| *it >= 0.01 && skipped == 0);
+    let mut leak = LeakEvidence { resource: Some(worst.profile.quantity.clone()), ..LeakEvidence::default() };
     let has_growth = worst.judgment >= Judgment::Undecided;
-    let leak = LeakEvidence {
-        resource: Some(worst.profile.quantity.clone()),
-        site: worst.site.filter(|_| has_growth).map(|site| site.name.clone()),
-        per_request,
-        hours_to_limit: first_limit(worst).filter(|_| has_growth).map(|limit| limit.hours),
-        hours_to_decide: worst
-            .hours_to_decide()
-            .filter(|_| matches!(worst.judgment, Judgment::Undecided | Judgment::TooShort)),
-    };
+    if has_growth {
+        leak.site = worst.site.map(|site| site.name.clone());
+        leak.hours_to_limit = first_limit(worst).map(|limit| limit.hours);
+    }
+    if worst.judgment == Judgment::Leak && skipped == 0 {
+        leak.per_request = growth_per_request(worst, &findings, loads);
+    }
+    if matches!(worst.judgment, Judgment::Undecided | Judgment::TooShort) {
+        leak.hours_to_decide = advice::hours_to_decide(worst, &findings);
+    }
+    let message = describe(worst, leak.per_request, &advice::advise(worst, leak.hours_to_decide, run));
     let evidence = Evidence {
         metric: format!("monitors.{}.{}", monitor.name, worst.profile.quantity),
         statistic: Some(Statistic::GrowthPerHour),
         unit: worst.profile.quantity.unit().symbol().into(),
-        subject: Some(worst.life.pod.clone()),
+        subject: Some(worst.inspection.pod.clone()),
         value: Some(worst.trend.per_hour).filter(|it| has_growth && it.is_finite()),
         samples: samples(worst),
         leak: Some(Box::new(leak)),
         ..Evidence::default()
     };
     let outcome = if worst.judgment == Judgment::Leak { Outcome::Failed } else { Outcome::Inconclusive };
-    result(outcome, describe(worst, per_request), evidence)
+    result(outcome, message, evidence)
 }
 
 /// Returns the finding that prevents a success. A young container does so only if no other one has enough samples of the resource.
@@ -158,13 +175,16 @@ fn samples(finding: &Finding<'_>) -> u64 {
 }
 
 /// Says which resources were judged for how long, and what was left out.
-fn describe_success(lives: &[&Inspection], findings: &[Finding<'_>], skipped: usize) -> String {
+fn describe_success(inspections: &[&Inspection], findings: &[Finding<'_>], skipped: usize) -> String {
     let clean = findings.iter().filter(|it| it.judgment == Judgment::Clean);
     let quantities: BTreeSet<&Quantity> = clean.map(|it| &it.profile.quantity).collect();
     let names: Vec<String> = quantities.into_iter().map(noun).collect();
-    let longest = lives.iter().map(|life| hours(life)).fold(0.0, f64::max);
+    let longest = inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
     let mut parts = vec![format!("no leak of {} within {}", names.join(", "), format::forecast(longest))];
-    let gaps = lives.iter().flat_map(|life| &life.profiles).filter_map(|it| Some((&it.quantity, it.gap.as_ref()?)));
+    let gaps = inspections
+        .iter()
+        .flat_map(|inspection| &inspection.profiles)
+        .filter_map(|it| Some((&it.quantity, it.gap.as_ref()?)));
     let mut gaps: Vec<_> = gaps.collect::<BTreeMap<_, _>>().into_iter().collect();
     gaps.dedup_by_key(|(_, gap)| &gap.message);
     parts.extend(

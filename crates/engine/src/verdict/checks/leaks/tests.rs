@@ -1,11 +1,10 @@
 use serde_json::{Value, json};
 
 use super::*;
-use soak_api::checkpoint::{Gap, Profile, Runtime, Site, Track};
+use soak_analysis::load::{Point, Tally};
+use soak_api::checkpoint::{Gap, Runtime, Site, Track};
 
 const MIB: f64 = 1_048_576.0;
-/// Requests per hour at 200 per second.
-const RATE: f64 = 720_000.0;
 
 /// Returns a track with a sample every ten seconds. `value` gets the minutes since the start.
 fn track(minutes: u32, value: impl Fn(f64) -> f64) -> Track {
@@ -21,7 +20,7 @@ fn profile(quantity: Quantity, total: Track) -> Profile {
 }
 
 fn site(name: &str, is_generic: bool, track: Track) -> Site {
-    Site { name: name.into(), stack: Vec::new(), is_generic, track }
+    Site { name: name.into(), stack: Vec::new(), is_generic, peer: None, track }
 }
 
 fn memory(minutes: u32, per_minute: f64, limit: Option<f64>) -> Profile {
@@ -29,7 +28,7 @@ fn memory(minutes: u32, per_minute: f64, limit: Option<f64>) -> Profile {
     Profile { limit: limit.map(|it| it * MIB), ..profile(Quantity::Memory, total) }
 }
 
-fn life(pod: &str, runtime: Runtime, profiles: Vec<Profile>) -> Inspection {
+fn inspection(pod: &str, runtime: Runtime, profiles: Vec<Profile>) -> Inspection {
     Inspection { id: pod.into(), pod: pod.into(), image: "shop:1".into(), runtime, profiles, ..Inspection::default() }
 }
 
@@ -38,15 +37,33 @@ fn monitor(fields: &Value) -> MonitorPlan {
     soak_plan::monitor::parse(&[spec]).unwrap().remove(0)
 }
 
+/// Returns a load of 200 requests per second, which has started long before the pods at a tenth of that.
+fn load() -> LoadStatus {
+    let mut load = LoadStatus::default();
+    for second in -600..300 {
+        let tally = Tally { requests: if second < 0 { 20 } else { 200 }, ..Tally::default() };
+        load.timeline.add(&Point { from: second * 1_000, until: (second + 1) * 1_000, tally, dropped: 0 });
+    }
+    load
+}
+
+/// Returns the result of a run that has started 20 s before its pods were inspected, and that ends after some minutes.
+fn conclude_after(minutes: f64, fields: &Value, inspections: &[Inspection]) -> CheckStatus {
+    let started_at = DateTime::UNIX_EPOCH - chrono::TimeDelta::seconds(20);
+    let now = DateTime::UNIX_EPOCH + std::time::Duration::from_secs_f64(minutes * 60.0);
+    let run = RunTime { started_at, first_cycle_at: DateTime::UNIX_EPOCH, now };
+    conclude(&monitor(fields), &inspections.iter().collect::<Vec<_>>(), None, &[load()], &run).status
+}
+
 #[track_caller]
-fn expect_with(fields: &Value, lives: &[Inspection], outcome: Outcome, part: &str) {
-    let result = conclude(&monitor(fields), &lives.iter().collect::<Vec<_>>(), None, Some(RATE)).status;
+fn expect_with(fields: &Value, inspections: &[Inspection], outcome: Outcome, part: &str) {
+    let result = conclude_after(60.0 * inspections.iter().map(hours).fold(0.0, f64::max), fields, inspections);
     assert!(result.outcome == outcome && result.message.contains(part), "{result:?}");
 }
 
 #[track_caller]
-fn expect(lives: &[Inspection], outcome: Outcome, part: &str) {
-    expect_with(&json!({}), lives, outcome, part);
+fn expect(inspections: &[Inspection], outcome: Outcome, part: &str) {
+    expect_with(&json!({}), inspections, outcome, part);
 }
 
 #[test]
@@ -54,38 +71,73 @@ fn sentence_names_resource_site_rate_and_limit() {
     let leaking = || track(5, |at| 6_000.0 * at);
     let sites = vec![site("main.auditTrail (audit.go:21)", false, leaking())];
     let goroutines = Profile { sites, ..profile(Quantity::Goroutines, leaking()) };
-    let pod = |name| life(name, Runtime::Go, vec![goroutines.clone(), memory(5, 10.0, Some(550.0))]);
+    let profiles = vec![goroutines, memory(5, 10.0, Some(550.0))];
+    let pod = |name| Inspection { usual_pods: 2, ..inspection(name, Runtime::Go, profiles.clone()) };
+    expect(&[pod("a")], Outcome::Failed, "goroutines per hour in main.auditTrail");
     let sentence = "pod a leaks 360\u{202f}000 goroutines per hour (1 per request) in main.auditTrail (audit.go:21), and reaches \
                     its memory limit of 550 MiB in 46 min";
     expect(&[pod("a"), pod("b")], Outcome::Failed, sentence);
 }
 
 #[test]
+fn rate_and_time_to_limit_agree() {
+    let heap = profile(Quantity::Heap, track(5, |at| 10.0 * at * MIB));
+    let pod = |limit| [inspection("a", Runtime::Go, vec![heap.clone(), memory(5, 4.0, Some(limit))])];
+    expect(&pod(360.0), Outcome::Failed, "600 MiB of heap per hour, and reaches its memory limit of 360 MiB in 30 min");
+    assert!(conclude_after(5.0, &json!({}), &pod(64_000.0)).message.ends_with("of heap per hour"));
+}
+
+#[test]
 fn class_of_program_is_named_instead_of_its_arrays() {
     let bytes = |size: f64| track(5, |at| MIB + 12_000.0 * size * at);
     let warming = site("shop.Config", false, track(5, |at| if at < 3.0 { 0.0 } else { MIB }));
-    let sites = vec![site("byte[]", true, bytes(1_040.0)), warming, site("shop.Receipt", false, bytes(16.0))];
+    let sites = vec![site("byte[]", true, bytes(1_040.0)), warming, site("shop.Receipt", false, bytes(1.0))];
     let heap = Profile { sites, ..profile(Quantity::Heap, bytes(1_056.0)) };
-    expect(&[life("a", Runtime::Jvm, vec![heap, memory(5, 0.0, None)])], Outcome::Failed, "class shop.Receipt");
+    expect(&[inspection("a", Runtime::Jvm, vec![heap, memory(5, 0.0, None)])], Outcome::Failed, "class shop.Receipt");
 }
 
 #[test]
 fn memory_alone_fails_only_near_its_limit_or_after_an_hour() {
-    let pod = |runtime, minutes, limit| [life("a", runtime, vec![memory(minutes, 12.0, limit)])];
-    expect(&pod(Runtime::Other, 5, None), Outcome::Inconclusive, "a pod that runs for 1 h 15 min");
+    let pod = |runtime, minutes, limit| [inspection("a", runtime, vec![memory(minutes, 12.0, limit)])];
+    expect(&pod(Runtime::Other, 5, None), Outcome::Inconclusive, "a run with a duration of 1 h 13 min");
     expect(&pod(Runtime::Other, 5, Some(256.0)), Outcome::Failed, "reaches its memory limit of 256 MiB in 13 min");
-    expect(&pod(Runtime::Jvm, 5, Some(256.0)), Outcome::Inconclusive, "a leak or a warm-up");
-    expect(&pod(Runtime::Jvm, 75, None), Outcome::Failed, "leaks 720 MiB of memory per hour");
+    expect(&pod(Runtime::Other, 5, Some(880.0)), Outcome::Inconclusive, "a run with a duration of 13 min");
+    expect(&pod(Runtime::Other, 75, None), Outcome::Failed, "leaks 720 MiB of memory per hour");
+}
+
+#[test]
+fn memory_of_runtime_that_collects_late_needs_measured_heap() {
+    for runtime in [Runtime::Jvm, Runtime::Node, Runtime::DotNet, Runtime::Bun, Runtime::Deno] {
+        for memory in [memory(5, 12.0, Some(256.0)), memory(75, 12.0, None)] {
+            expect(&[inspection("a", runtime, vec![memory])], Outcome::Inconclusive, "hasn't collected yet");
+        }
+    }
+    let heap = profile(Quantity::Heap, track(75, |_| MIB));
+    let native_leak = inspection("a", Runtime::Jvm, vec![heap, memory(75, 12.0, None)]);
+    expect(&[native_leak], Outcome::Failed, "leaks 720 MiB of memory per hour");
+}
+
+#[test]
+fn advice_is_shortest_change_that_decides() {
+    let young_heap = profile(Quantity::Heap, track(1, |at| at * MIB));
+    let jvm = [inspection("a", Runtime::Jvm, vec![young_heap, memory(2, 40.0, None)])];
+    expect(&jvm, Outcome::Inconclusive, "a run with a duration of 3 min");
+    let replaced = [inspection("a", Runtime::Other, vec![memory(1, 0.0, None)])];
+    let message = conclude_after(30.0, &json!({}), &replaced).message;
+    assert!(
+        message.contains("ran for only 60 s of the run, and a decision needs 2 min between two restarts"),
+        "{message}"
+    );
 }
 
 #[test]
 fn container_at_its_limit_does_not_succeed() {
     let full =
         |quantity, limit: f64| Profile { limit: Some(limit), ..profile(quantity, track(5, |at| limit * at.min(1.0))) };
-    let files = life("a", Runtime::Other, vec![full(Quantity::Descriptors, 1_024.0), memory(5, 0.0, None)]);
+    let files = inspection("a", Runtime::Other, vec![full(Quantity::Descriptors, 1_024.0), memory(5, 0.0, None)]);
     expect(&[files], Outcome::Failed, "has reached its limit of 1024 file descriptors");
     expect(
-        &[life("a", Runtime::Other, vec![full(Quantity::Memory, 64.0 * MIB)])],
+        &[inspection("a", Runtime::Other, vec![full(Quantity::Memory, 64.0 * MIB)])],
         Outcome::Inconclusive,
         "raise the limit",
     );
@@ -95,9 +147,9 @@ fn container_at_its_limit_does_not_succeed() {
 fn kill_for_lack_of_memory_fails_only_after_growth() {
     let killed = |per_minute| Inspection {
         ran_out_of_memory: true,
-        ..life("a", Runtime::Other, vec![memory(1, per_minute, Some(256.0))])
+        ..inspection("a", Runtime::Other, vec![memory(1, per_minute, Some(256.0))])
     };
-    let next = life("b", Runtime::Other, vec![memory(5, 0.0, Some(256.0))]);
+    let next = inspection("b", Runtime::Other, vec![memory(5, 0.0, Some(256.0))]);
     expect(&[killed(200.0), next.clone()], Outcome::Failed, "ran out of memory after 60 s");
     expect(&[killed(0.0), next], Outcome::Succeeded, "no leak of memory within 5 min");
 }
@@ -106,7 +158,7 @@ fn kill_for_lack_of_memory_fails_only_after_growth() {
 fn new_pod_may_grow_to_level_of_older_one() {
     let pod = |name, minutes, full: f64| {
         let heap = profile(Quantity::Heap, track(minutes, |at| (20.0 * at).min(full) * MIB));
-        life(name, Runtime::Go, vec![heap, memory(minutes, 0.0, None)])
+        inspection(name, Runtime::Go, vec![heap, memory(minutes, 0.0, None)])
     };
     expect(&[pod("old", 60, 100.0), pod("new", 4, 100.0)], Outcome::Succeeded, "no leak of heap, memory");
     expect(&[pod("old", 60, 100.0), pod("new", 10, 1e9)], Outcome::Failed, "pod new leaks");
@@ -116,30 +168,35 @@ fn new_pod_may_grow_to_level_of_older_one() {
 
 #[test]
 fn missing_samples_prevent_success_unless_they_are_ignored() {
-    let pod = |is_tolerable| {
-        let gap = Some(Gap { message: "/tmp is read-only".into(), is_tolerable });
-        [life("a", Runtime::Jvm, vec![Profile { gap, ..profile(Quantity::Heap, Track::new(1)) }, memory(5, 0.0, None)])]
+    let pod = |is_unwanted| {
+        let cause = if is_unwanted { GapCause::Unwanted } else { GapCause::Impossible };
+        let gap = Some(Gap { message: "/tmp is read-only".into(), cause });
+        [inspection(
+            "a",
+            Runtime::Jvm,
+            vec![Profile { gap, ..profile(Quantity::Heap, Track::new(1)) }, memory(5, 0.0, None)],
+        )]
     };
     expect(&pod(false), Outcome::Inconclusive, "failed to measure the heap of pod a: /tmp is read-only");
     expect(&pod(true), Outcome::Succeeded, "samples of heap are missing: /tmp is read-only");
     expect_with(&json!({"ignore": ["heap"]}), &pod(false), Outcome::Succeeded, "no leak of memory");
     expect(&[], Outcome::Inconclusive, "no pod was inspected");
     expect(
-        &[life("a", Runtime::Other, vec![memory(1, 0.0, None)])],
+        &[inspection("a", Runtime::Other, vec![memory(1, 0.0, None)])],
         Outcome::Inconclusive,
-        "a pod that runs for 2 min",
+        "a run with a duration of 3 min",
     );
 }
 
 #[test]
 fn leak_of_deleted_pod_stays_in_status() {
     let monitor = monitor(&json!({}));
-    let mut stored = vec![life("leaking", Runtime::Other, vec![memory(5, 12.0, Some(256.0))])];
+    let mut stored = vec![inspection("leaking", Runtime::Other, vec![memory(5, 12.0, Some(256.0))])];
     for number in 0..50 {
         let mut observation = MonitorObservation::new(&monitor, chrono::DateTime::UNIX_EPOCH);
-        let healthy = life(&number.to_string(), Runtime::Other, vec![memory(3 + number, 0.0, None)]);
+        let healthy = inspection(&number.to_string(), Runtime::Other, vec![memory(3 + number, 0.0, None)]);
         observation.inspections.latest = vec![healthy.into()];
         stored = select(&monitor, &stored, Some(&observation), 2);
     }
-    assert_eq!(stored.iter().map(|life| &*life.pod).collect::<Vec<_>>(), ["leaking", "49"]);
+    assert_eq!(stored.iter().map(|inspection| &*inspection.pod).collect::<Vec<_>>(), ["leaking", "49"]);
 }

@@ -1,6 +1,6 @@
 //! Profiles from `/debug/pprof`, which Go programs serve, and some others with jemalloc.
 
-use std::{collections::BTreeSet, fs::File, io, net::SocketAddr, os::unix::fs::FileExt, path::Path, time::Instant};
+use std::{collections::BTreeMap, fs::File, io, net::SocketAddr, os::unix::fs::FileExt, path::Path};
 
 use soak_pprof::Frame;
 
@@ -13,6 +13,8 @@ use crate::ephemeral::target::Process;
 const GOROUTINES: &str = "/debug/pprof/goroutine";
 /// Maximum number of ports that are tried.
 const MAX_PORTS: usize = 16;
+/// Maximum number of requests to a port that doesn't respond. The program may be paused, or the port may have another protocol.
+const MAX_REQUESTS: u32 = 3;
 /// First elements of the import paths of the standard library.
 const STANDARD_LIBRARY: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding errors expvar fmt \
     hash html image index internal io iter log maps math mime net os path reflect regexp runtime slices sort strconv strings sync syscall \
@@ -22,12 +24,12 @@ const STANDARD_LIBRARY: &str = "archive bufio bytes cmp compress container conte
 #[derive(Default)]
 pub(super) struct Pprof {
     server: Option<SocketAddr>,
-    /// Servers that have responded without a profile.
-    others: BTreeSet<SocketAddr>,
+    /// Number of requests that each other server may still get.
+    remaining_requests: BTreeMap<SocketAddr, u32>,
 }
 
 impl Pprof {
-    /// Finds the port with the profiles, unless it is known. Each other port of the process gets one request.
+    /// Finds the port with the profiles, unless it is known. Each other port of the process gets requests until it has responded once.
     pub(super) async fn find_server(&mut self, process: &Process, config: &Config) -> io::Result<()> {
         if self.server.is_some() {
             return Ok(());
@@ -40,19 +42,17 @@ impl Pprof {
                 .ok_or_else(|| io::Error::other(format!("no process listens on the pprofPort {port}")));
         }
         for server in descriptors::servers(process)?.iter().map(sockets::Socket::address).take(MAX_PORTS) {
-            if self.others.contains(&server) {
+            let remaining = self.remaining_requests.entry(server).or_insert(MAX_REQUESTS);
+            if *remaining == 0 {
                 continue;
             }
             let response = http::get(server, GOROUTINES).await;
-            // A program that is starting or paused gets another request.
-            if response.as_ref().is_err_and(|it| it.kind() != io::ErrorKind::InvalidData) {
-                continue;
-            }
+            let is_silent = response.as_ref().is_err_and(|it| it.kind() != io::ErrorKind::InvalidData);
+            *remaining = if is_silent { *remaining - 1 } else { 0 };
             if response.is_ok_and(|body| soak_pprof::read(body, "goroutine", |_, _| ()).is_ok()) {
                 self.server = Some(server);
                 return Ok(());
             }
-            self.others.insert(server);
         }
         Err(io::Error::other(
             "the Go program serves no profiles; import net/http/pprof, and listen on a port of localhost",
@@ -65,10 +65,8 @@ impl Pprof {
 
     /// Returns the heap after the latest collection. A program collects at least every two minutes by itself.
     pub(super) async fn heap<'a>(&self, collect: bool, ignore: &'a [String]) -> io::Result<Heap<'a>> {
-        let started = Instant::now();
         let profile = self.get(if collect { "/debug/pprof/heap?gc=1" } else { "/debug/pprof/heap" }).await?;
-        let collection = collect.then(|| started.elapsed());
-        Ok(Heap { snapshot: parse(profile, "inuse_space", ignore)?, limit: None, collection })
+        Ok(Heap { snapshot: parse(profile, "inuse_space", ignore)?, limit: None })
     }
 
     async fn get(&self, path: &str) -> io::Result<Vec<u8>> {

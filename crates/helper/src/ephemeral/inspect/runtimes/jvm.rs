@@ -5,20 +5,20 @@ use std::{
     io::{self, BufRead, BufReader, Read, Write},
     os::unix::net::UnixStream,
     path::PathBuf,
-    thread,
-    time::{Duration, Instant},
 };
 
 use rustix::process::Signal;
 
 use super::{
     super::{http::TIMEOUT, tracker::Snapshot},
-    Heap, MAX_SIGNALS,
+    Heap, Obstacle,
+    signal::Opener,
 };
 use crate::ephemeral::target::Process;
 
-/// Time in which a JVM opens its socket.
-const ATTACH_TIME: Duration = Duration::from_secs(5);
+const DISABLING_OPTION: &str = "-XX:+DisableAttachMechanism";
+const NO_SOCKET: &str =
+    "the JVM doesn't open its socket on SIGQUIT; remove -XX:+DisableAttachMechanism, or set forceCollections: false";
 /// Maximum size of a histogram in bytes. It is read line by line.
 const MAX_BYTES: u64 = 32 << 20;
 /// Prefixes of the classes that every program uses.
@@ -26,59 +26,67 @@ const GENERIC: [&str; 8] =
     ["java.", "javax.", "jdk.", "sun.", "com.sun.", "kotlin.", "scala.", "com.google.common.collect."];
 
 /// Client for the attach socket of a process.
-#[derive(Default)]
 pub(super) struct Attach {
-    signals: u32,
+    pub(super) opener: Opener,
     limit: Option<f64>,
 }
 
+/// File that asks the JVM to open its socket. Without it, the signal only prints the stacks of the threads. Dropping this value removes it.
+struct Trigger<'a> {
+    process: &'a Process,
+    path: PathBuf,
+}
+
+impl<'a> Trigger<'a> {
+    fn create(process: &'a Process) -> io::Result<Self> {
+        let path = process.path(&format!("root/tmp/.attach_pid{}", process.pid));
+        process.user.run(|| File::create(&path))?;
+        Ok(Self { process, path })
+    }
+}
+
+impl Drop for Trigger<'_> {
+    fn drop(&mut self) {
+        _ = self.process.user.run(|| fs::remove_file(&self.path));
+    }
+}
+
 impl Attach {
+    pub(super) const fn new() -> Self {
+        Self { opener: Opener::new(Signal::QUIT, "SIGQUIT", NO_SOCKET), limit: None }
+    }
+
+    /// Lets the JVM open its socket, unless it has one.
+    pub(super) async fn connect(&mut self, process: &Process) -> Result<(), Obstacle> {
+        let has_socket = || process.user.run(|| socket(process).try_exists()).unwrap_or(false);
+        if has_socket() {
+            return Ok(());
+        }
+        let is_hotspot = process.user.run(|| Ok(is_jvm(process)? && !has_library(process, "libj9vm")?));
+        if !is_hotspot.map_err(|error| io::Error::other(format!("failed to read the JVM: {error}")))? {
+            let problem = "only JVMs that are based on HotSpot, such as Temurin, have a histogram of classes";
+            return Err(Obstacle::impossible(problem));
+        }
+        let has_option = |file| process.read(file).is_ok_and(|options| options.contains(DISABLING_OPTION));
+        if has_option("cmdline") || has_option("environ") {
+            return Err(Obstacle::impossible(NO_SOCKET));
+        }
+        let _trigger = Trigger::create(process).map_err(|error| {
+            Obstacle::impossible(format!("the JVM needs a writable /tmp, such as an emptyDir: {error}"))
+        })?;
+        self.opener.open(process, async || has_socket().then_some(())).await
+    }
+
     pub(super) fn heap<'a>(&mut self, process: &Process, ignore: &'a [String]) -> io::Result<Heap<'a>> {
         process.user.run(|| {
-            if !socket(process).exists() {
-                self.open(process)?;
-            }
             if self.limit.is_none() {
                 let flag =
                     request(process, "printflag", "MaxHeapSize").and_then(io::read_to_string).unwrap_or_default();
                 self.limit = flag.rsplit_once('=').and_then(|(_, bytes)| bytes.trim().parse().ok());
             }
-            let started = Instant::now();
             let histogram = request(process, "inspectheap", "-live")?;
-            let collection = Some(started.elapsed());
-            Ok(Heap { snapshot: parse(histogram, ignore)?, limit: self.limit, collection })
+            Ok(Heap { snapshot: parse(histogram, ignore)?, limit: self.limit })
         })
-    }
-
-    /// Lets the JVM open its socket. Without the file, the signal only prints the stacks of its threads.
-    fn open(&mut self, process: &Process) -> io::Result<()> {
-        let is_hotspot = !has_library(process, "libj9vm")
-            .map_err(|error| io::Error::other(format!("failed to read the JVM: {error}")))?;
-        if !is_hotspot || !is_jvm(process)? {
-            return Err(io::Error::other(
-                "only JVMs that are based on HotSpot, such as Temurin, have a histogram of classes",
-            ));
-        }
-        let request = process.path(&format!("root/tmp/.attach_pid{}", process.pid));
-        File::create(&request).map_err(|error| {
-            io::Error::other(format!("the JVM needs a writable /tmp, such as an emptyDir: {error}"))
-        })?;
-        self.signals += 1;
-        let signaled = if self.signals <= MAX_SIGNALS { process.signal(Signal::QUIT) } else { Ok(()) };
-        let started = Instant::now();
-        while signaled.is_ok()
-            && self.signals <= MAX_SIGNALS
-            && !socket(process).exists()
-            && started.elapsed() < ATTACH_TIME
-        {
-            thread::sleep(Duration::from_millis(20));
-        }
-        fs::remove_file(request).and(signaled)?;
-        if socket(process).exists() {
-            Ok(())
-        } else {
-            Err(io::Error::other("the JVM doesn't respond; remove -XX:+DisableAttachMechanism"))
-        }
     }
 }
 
@@ -92,7 +100,8 @@ fn request(process: &Process, command: &str, argument: &str) -> io::Result<impl 
     stream.set_read_timeout(Some(3 * TIMEOUT))?;
     // Version 1 of the protocol always has three arguments.
     stream.write_all(format!("1\0{command}\0{argument}\0\0\0").as_bytes())?;
-    let (mut output, mut code) = (BufReader::new(stream.take(MAX_BYTES)), String::new());
+    let mut output = BufReader::new(stream.take(MAX_BYTES));
+    let mut code = String::new();
     output.read_line(&mut code)?;
     if code.trim() == "0" {
         Ok(output)

@@ -3,12 +3,16 @@
 //! This folder may use the processes of the target, and the trackers of the inspector.
 
 mod go;
-mod inlining;
 mod jvm;
 mod node;
+mod recognition;
+mod signal;
 mod v8;
 
-use std::{fs, io, time::Duration};
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 
 use chrono::{SubsecRound, Utc};
 
@@ -18,26 +22,68 @@ use super::{
     tracker::Snapshot,
 };
 use crate::ephemeral::target::Process;
-use soak_api::checkpoint::{Quantity, Runtime};
+use recognition::{is_launcher, recognize};
+use soak_api::checkpoint::{GapCause, Quantity, Runtime};
 
-/// Programs that only start the real one, although they run on Node.js themselves.
-const LAUNCHERS: [&str; 6] = ["npm", "npx", "yarn", "pnpm", "nodemon", "pm2"];
-/// Maximum number of signals to a process that has never responded to one.
-const MAX_SIGNALS: u32 = 3;
+/// Age until which a process may still install its signal handlers, start its own profiler, or become another program.
+const START_TIME: Duration = Duration::from_secs(10);
+/// Factor by which the requests to a Go program take longer than its pauses, because it collects while it runs.
+const CONCURRENCY_OF_GO: u32 = 10;
 
 /// Objects that are in use after a collection.
 struct Heap<'a> {
     snapshot: Snapshot<'a>,
     limit: Option<f64>,
-    /// Duration of the forced collection.
-    collection: Option<Duration>,
+}
+
+/// Reason why a heap has no sample.
+#[derive(Debug)]
+struct Obstacle {
+    cause: GapCause,
+    message: String,
+}
+
+impl Obstacle {
+    fn impossible(message: impl Into<String>) -> Self {
+        Self { cause: GapCause::Impossible, message: message.into() }
+    }
+}
+
+impl From<io::Error> for Obstacle {
+    fn from(error: io::Error) -> Self {
+        Self { cause: GapCause::Failed, message: error.to_string() }
+    }
 }
 
 enum Client {
     Pprof(go::Pprof),
     Jvm(jvm::Attach),
     Node(Box<node::Debugger>),
-    None,
+}
+
+impl Client {
+    /// Prepares the measurements. This doesn't pause the program.
+    async fn connect(&mut self, process: &Process, config: &Config) -> Result<(), Obstacle> {
+        match (self, &config.collections) {
+            (Self::Pprof(pprof), _) => Ok(pprof.find_server(process, config).await?),
+            (_, Collections::Unwanted) => {
+                Err(Obstacle { cause: GapCause::Unwanted, message: "forceCollections is false".into() })
+            }
+            (_, Collections::Denied(reason)) => {
+                Err(Obstacle::impossible(format!("it needs forced collections, but {reason}")))
+            }
+            (Self::Jvm(attach), Collections::Allowed) => attach.connect(process).await,
+            (Self::Node(debugger), Collections::Allowed) => debugger.connect(process, config).await,
+        }
+    }
+
+    async fn heap<'a>(&mut self, process: &Process, config: &'a Config) -> io::Result<Heap<'a>> {
+        match self {
+            Self::Pprof(pprof) => pprof.heap(config.collections == Collections::Allowed, &config.ignore).await,
+            Self::Jvm(attach) => attach.heap(process, &config.ignore),
+            Self::Node(debugger) => debugger.heap(&config.ignore).await,
+        }
+    }
 }
 
 /// Largest process of the container.
@@ -46,15 +92,21 @@ pub(super) struct Program {
     /// Name of the process, which changes when a start script becomes the program.
     name: String,
     pub(super) runtime: Runtime,
-    client: Client,
+    client: Option<Client>,
 }
 
 impl Program {
     /// Returns whether this is still the program to inspect. Other programs can be start scripts, so they are replaced by any larger one.
     pub(super) fn is_current(&self, processes: &[Process]) -> bool {
-        let Some(own) = processes.iter().find(|it| it.pid == self.pid && !it.is_zombie) else { return false };
+        let Some(own) = self.process(processes) else { return false };
+        if own.name != self.name {
+            return false;
+        }
+        if self.runtime != Runtime::Other {
+            return true;
+        }
         let largest = processes.iter().filter(|it| !is_launcher(it)).map(|it| it.memory_bytes).max().unwrap_or(0);
-        own.name == self.name && (self.runtime != Runtime::Other || own.memory_bytes >= largest)
+        own.memory_bytes >= largest
     }
 
     pub(super) fn find(processes: &[Process], config: &Config) -> Option<Self> {
@@ -62,12 +114,35 @@ impl Program {
             processes.iter().filter(|it| !it.is_zombie && !is_launcher(it)).max_by_key(|it| it.memory_bytes)?;
         let runtime = recognize(process);
         let client = match runtime {
-            Runtime::Jvm => Client::Jvm(jvm::Attach::default()),
-            Runtime::Node => Client::Node(Box::default()),
-            Runtime::Other if config.pprof_port.is_none() => Client::None,
-            Runtime::Go | Runtime::Other => Client::Pprof(go::Pprof::default()),
+            Runtime::Jvm => Some(Client::Jvm(jvm::Attach::new())),
+            Runtime::Node => Some(Client::Node(Box::new(node::Debugger::new()))),
+            _ if runtime == Runtime::Go || config.pprof_port.is_some() => Some(Client::Pprof(go::Pprof::default())),
+            _ => None,
         };
         Some(Self { pid: process.pid, name: process.name.clone(), runtime, client })
+    }
+
+    fn process<'a>(&self, processes: &'a [Process]) -> Option<&'a Process> {
+        processes.iter().find(|it| it.pid == self.pid && !it.is_zombie)
+    }
+
+    /// Returns whether the inspector knows a way to measure the heap.
+    pub(super) const fn has_heap(&self) -> bool {
+        self.client.is_some()
+    }
+
+    /// Returns the name of the signal on which the process has opened nothing.
+    pub(super) fn failed_signal(&self) -> Option<&'static str> {
+        match self.client.as_ref()? {
+            Client::Pprof(_) => None,
+            Client::Jvm(attach) => attach.opener.failed_signal(),
+            Client::Node(debugger) => debugger.opener.failed_signal(),
+        }
+    }
+
+    /// Returns whether the process is so young that the inspector leaves it alone.
+    pub(super) fn is_starting(&self, processes: &[Process]) -> bool {
+        self.process(processes).and_then(Process::age).is_some_and(|age| age < START_TIME)
     }
 
     /// Adds snapshots of the heap and the goroutines. Returns the time for which the program may have paused.
@@ -77,67 +152,37 @@ impl Program {
         processes: &[Process],
         config: &Config,
     ) -> Duration {
-        let Some(process) = processes.iter().find(|it| it.pid == self.pid) else { return Duration::ZERO };
-        let Heap { snapshot, limit, collection } = match self.heap(trackers, process, config).await {
-            Ok(Some(heap)) => heap,
-            Ok(None) => return Duration::ZERO,
-            Err(error) => {
-                // The memory of a Go program follows its heap closely.
-                let is_tolerable = match self.client {
-                    Client::Pprof(_) => config.pprof_port.is_none(),
-                    _ => config.collections == Collections::Unwanted,
-                };
-                trackers.set_gap(Quantity::Heap, &error.to_string(), is_tolerable);
-                return Duration::ZERO;
-            }
-        };
-        let (now, tracker) = (Utc::now().trunc_subsecs(3), trackers.get(Quantity::Heap));
-        tracker.add_snapshot(now.timestamp_millis(), snapshot);
-        tracker.limit = limit;
-        let is_similar = |it: &&Process| it.name == process.name && 2 * it.memory_bytes >= process.memory_bytes;
-        if let count @ 2.. = processes.iter().filter(is_similar).count() {
-            trackers.set_gap(Quantity::Heap, &format!("only 1 of {count} processes is profiled"), true);
+        let Some(process) = self.process(processes) else { return Duration::ZERO };
+        let Some(client) = &mut self.client else { return Duration::ZERO };
+        if let Err(Obstacle { cause, message }) = client.connect(process, config).await {
+            trackers.set_gap(Quantity::Heap, cause, &message);
+            return Duration::ZERO;
         }
-        let Some(pause) = collection else { return Duration::ZERO };
-        print(Line::Collection { at: now - pause, milliseconds: pause.as_millis().try_into().unwrap_or(u32::MAX) });
-        // Go collects while the program runs.
-        if self.runtime == Runtime::Go { pause / 10 } else { pause }
-    }
-
-    /// Returns the heap, or `None` if the runtime has none. Also adds a snapshot of the goroutines.
-    async fn heap<'a>(
-        &mut self,
-        trackers: &mut Trackers,
-        process: &Process,
-        config: &'a Config,
-    ) -> io::Result<Option<Heap<'a>>> {
-        let heap = match (&mut self.client, &config.collections) {
-            (Client::None, _) => return Ok(None),
-            (Client::Pprof(pprof), collections) => {
-                pprof.find_server(process, config).await?;
-                if self.runtime == Runtime::Go {
-                    match pprof.goroutines(&config.ignore).await {
-                        Ok(snapshot) => {
-                            trackers.get(Quantity::Goroutines).add_snapshot(Utc::now().timestamp_millis(), snapshot);
-                        }
-                        Err(error) => trackers.set_gap(Quantity::Goroutines, &error.to_string(), true),
-                    }
-                }
-                pprof.heap(*collections == Collections::Allowed, &config.ignore).await
-            }
-            (_, Collections::Unwanted) => Err(io::Error::other("forceCollections is false")),
-            (_, Collections::Denied(reason)) => {
-                Err(io::Error::other(format!("it needs forced collections, but {reason}")))
-            }
-            (Client::Jvm(attach), _) => attach.heap(process, &config.ignore),
-            (Client::Node(debugger), _) => debugger.heap(process, config).await,
-        };
-        heap.map(Some)
+        // All requests count, also failed ones. A runtime can start to respond before it collects.
+        let started_at = Utc::now().trunc_subsecs(3);
+        let started = Instant::now();
+        if let (Client::Pprof(pprof), Runtime::Go) = (&client, self.runtime) {
+            trackers.add_result(Quantity::Goroutines, pprof.goroutines(&config.ignore).await);
+        }
+        let heap = client.heap(process, config).await;
+        let elapsed = started.elapsed();
+        if let Ok(Heap { limit, .. }) = heap {
+            trackers.get(Quantity::Heap).limit = limit;
+            note_similar_processes(trackers, process, processes);
+        }
+        trackers.add_result(Quantity::Heap, heap.map(|heap| heap.snapshot));
+        if config.collections == Collections::Allowed {
+            print(Line::Collection {
+                at: started_at,
+                milliseconds: elapsed.as_millis().try_into().unwrap_or(u32::MAX),
+            });
+        }
+        if self.runtime == Runtime::Go { elapsed / CONCURRENCY_OF_GO } else { elapsed }
     }
 
     /// Lets the program exit when it wants to. Node.js waits for its debugger to disconnect. Never returns.
     pub(super) async fn allow_exit(&mut self) {
-        if let Client::Node(debugger) = &mut self.client {
+        if let Some(Client::Node(debugger)) = &mut self.client {
             debugger.allow_exit().await;
         }
         std::future::pending::<()>().await;
@@ -145,39 +190,19 @@ impl Program {
 
     /// Closes the port that the inspector has opened in the program.
     pub(super) async fn close(self) {
-        if let Client::Node(debugger) = self.client {
+        if let Some(Client::Node(debugger)) = self.client {
             debugger.close().await;
         }
     }
 }
 
-fn is_launcher(process: &Process) -> bool {
-    let command = fs::read(process.path("cmdline")).map(soak_api::limits::text).unwrap_or_default();
-    let mut programs =
-        command.split(['\0', ' ']).take(2).filter_map(|word| word.rsplit('/').next()?.split(['.', '-']).next());
-    programs.any(|program| LAUNCHERS.contains(&program))
-}
-
-/// Returns the runtime of a process from its program and its libraries. Names can lie, and a wrong signal can end a program.
-fn recognize(process: &Process) -> Runtime {
-    let recognize = || {
-        let program = fs::read_link(process.path("exe"))?;
-        Ok(if program.file_name().is_some_and(|name| name == "node" || name == "nodejs") {
-            Runtime::Node
-        } else if go::is_go(&process.path("exe")).unwrap_or(false) {
-            Runtime::Go
-        } else if jvm::is_jvm(process)? {
-            Runtime::Jvm
-        } else {
-            Runtime::Other
-        })
-    };
-    // The name only makes the check say that the heap is hidden.
-    process.user.run(recognize).unwrap_or(match &*process.name {
-        "java" => Runtime::Jvm,
-        "node" => Runtime::Node,
-        _ => Runtime::Other,
-    })
+fn note_similar_processes(trackers: &mut Trackers, profiled: &Process, all: &[Process]) {
+    let is_similar = |it: &&Process| it.name == profiled.name && 2 * it.memory_bytes >= profiled.memory_bytes;
+    let count = all.iter().filter(is_similar).count();
+    if count > 1 {
+        let message = format!("only 1 of {count} processes is profiled");
+        trackers.set_gap(Quantity::Heap, GapCause::OtherProcesses, &message);
+    }
 }
 
 /// Returns the name of a site, such as `main.auditTrail (audit.go:21)`.

@@ -1,23 +1,18 @@
 //! Heap of Node.js, through the protocol of its debugger.
+//!
+//! V8 has one sampling heap profiler for each program, and the end of the session that has started it stops it. A session that only reads
+//! stops nothing. So the inspector starts the profiler only if the program doesn't use it.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    net::SocketAddr,
-    time::{Duration, Instant},
-};
+use std::{io, net::SocketAddr, time::Duration};
 
 use futures::{SinkExt, StreamExt};
 use rustix::process::Signal;
 use serde::{
-    Deserialize, Serialize,
+    Deserialize,
     de::{DeserializeOwned, IgnoredAny},
 };
 use serde_json::{Value, json};
-use tokio::{
-    net::TcpStream,
-    time::{sleep, timeout},
-};
+use tokio::{net::TcpStream, time::timeout};
 use tokio_tungstenite::{
     WebSocketStream, client_async_with_config,
     tungstenite::{Message, protocol::WebSocketConfig},
@@ -25,8 +20,8 @@ use tokio_tungstenite::{
 
 use super::{
     super::{descriptors, http, protocol::Config, sockets::Socket, tracker::Snapshot},
-    Heap, MAX_SIGNALS,
-    inlining::{Change, Suspects},
+    Heap, Obstacle,
+    signal::Opener,
     v8,
 };
 use crate::ephemeral::target::Process;
@@ -37,29 +32,29 @@ const DEFAULT_PORT: u16 = 9_229;
 const SAMPLING_BYTES: u32 = 128 << 10;
 /// Event that says that the program waits for the debugger before it exits.
 const EXITING: &str = "NodeRuntime.waitingForDisconnect";
+/// Time to close the port. The debugger doesn't respond to that request, and waits for the end of the session.
+const CLOSE_TIME: Duration = Duration::from_secs(2);
+const NO_DEBUGGER: &str =
+    "Node.js doesn't open its debugger on SIGUSR1; start it with --inspect, or set forceCollections: false";
+const OPEN_TO_NETWORK: &str = "the debugger of Node.js would be open to the network; remove --inspect-port";
 
 /// Client for the debugger of a process.
-#[derive(Default)]
 pub(super) struct Debugger {
     session: Option<Session>,
-    /// Number of signals since the last session.
-    signals: u32,
-    /// Whether the inspector has opened the port, so that it must close it.
-    has_opened: bool,
+    pub(super) opener: Opener,
+    /// Port that the inspector has opened, and so must close.
+    opened: Option<Socket>,
+    /// Whether the options of the program let the debugger listen on other addresses than loopback.
+    is_exposed: bool,
+    /// Whether the program has started or stopped the heap profiler.
+    has_own_profiler: bool,
 }
 
 struct Session {
     socket: WebSocketStream<TcpStream>,
     last_id: u64,
-    suspects: Suspects,
-    /// Breakpoints of the functions that V8 must not optimize. They end with the session.
-    breakpoints: BTreeMap<v8::Location, Breakpoint>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Breakpoint {
-    breakpoint_id: String,
+    /// Whether this session has started the heap profiler.
+    is_sampling: bool,
 }
 
 #[derive(Deserialize)]
@@ -82,62 +77,106 @@ struct Usage {
     used_size: f64,
 }
 
+#[derive(Deserialize)]
+struct Evaluated {
+    result: Number,
+}
+
+#[derive(Deserialize)]
+struct Number {
+    value: Option<f64>,
+}
+
 impl Debugger {
-    pub(super) async fn heap<'a>(&mut self, process: &Process, config: &'a Config) -> io::Result<Heap<'a>> {
-        let mut session = match self.session.take() {
-            Some(session) => session,
-            None => self.connect(process, config).await?,
+    pub(super) const fn new() -> Self {
+        let opener = Opener::new(Signal::USR1, "SIGUSR1", NO_DEBUGGER);
+        Self { session: None, opener, opened: None, is_exposed: false, has_own_profiler: false }
+    }
+
+    /// Starts a session, unless there is one.
+    pub(super) async fn connect(&mut self, process: &Process, config: &Config) -> Result<(), Obstacle> {
+        if self.session.is_some() {
+            return Ok(());
+        }
+        if self.is_exposed {
+            return Err(Obstacle::impossible(OPEN_TO_NETWORK));
+        }
+        let server = self.find_server(process, config).await?;
+        let mut session = Session::open(server.address()).await?;
+        if self.opened.is_some() && !server.local.ip().is_loopback() {
+            self.is_exposed = true;
+            self.opened = None;
+            session.close_port().await;
+            return Err(Obstacle::impossible(OPEN_TO_NETWORK));
+        }
+        session.call::<IgnoredAny>("NodeRuntime.notifyWhenWaitingForDisconnect", json!({"enabled": true})).await?;
+        self.session = Some(session);
+        Ok(())
+    }
+
+    /// Returns the port of the debugger, and lets the process open it if necessary.
+    async fn find_server(&mut self, process: &Process, config: &Config) -> Result<Socket, Obstacle> {
+        let before = descriptors::servers(process)
+            .map_err(|error| io::Error::other(format!("failed to read Node.js: {error}")))?;
+        self.opened.take_if(|opened| !before.contains(opened));
+        if let Some(server) = self.opened.or_else(|| before.iter().copied().find(|it| it.local.port() == DEFAULT_PORT))
+        {
+            return Ok(server);
+        }
+        if config.has_host_network {
+            return Err(Obstacle::impossible(
+                "the debugger of Node.js would be open to the node, because of hostNetwork",
+            ));
+        }
+        let find_new = async || {
+            // The program can open another port at the same time.
+            for server in descriptors::servers(process).ok()?.into_iter().filter(|it| !before.contains(it)) {
+                if find_url(server.address()).await.is_ok() {
+                    return Some(server);
+                }
+            }
+            None
         };
-        let heap = session.heap(&config.ignore).await;
+        Ok(*self.opened.insert(self.opener.open(process, find_new).await?))
+    }
+
+    pub(super) async fn heap<'a>(&mut self, ignore: &'a [String]) -> io::Result<Heap<'a>> {
+        let heap = self.measure(ignore).await;
         // The samples end with the session, so it outlasts a profile that is malformed or late.
-        self.session =
-            Some(session).filter(|_| !heap.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::ConnectionAborted));
+        if heap.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::ConnectionAborted) {
+            self.session = None;
+        }
         heap
     }
 
-    async fn connect(&mut self, process: &Process, config: &Config) -> io::Result<Session> {
-        let before = descriptors::servers(process)
-            .map_err(|error| io::Error::other(format!("failed to read Node.js: {error}")))?;
-        let server = match before.iter().find(|it| it.local.port() == DEFAULT_PORT) {
-            Some(server) => *server,
-            None if config.has_host_network => {
-                return Err(io::Error::other(
-                    "the debugger of Node.js would be open to the node, because of hostNetwork",
-                ));
+    async fn measure<'a>(&mut self, ignore: &'a [String]) -> io::Result<Heap<'a>> {
+        let session = self.session.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        session.call::<IgnoredAny>("HeapProfiler.collectGarbage", json!({})).await?;
+        let Usage { used_size } = session.call("Runtime.getHeapUsage", json!({})).await?;
+        let limit: Evaluated =
+            session.call("Runtime.evaluate", evaluation("require('v8').getHeapStatistics().heap_size_limit")).await?;
+        let mut snapshot = Snapshot::new(ignore);
+        // The debugger rejects this request if no profiler runs.
+        match session.request::<v8::Sampled>("HeapProfiler.getSamplingProfile", json!({})).await?.result {
+            Some(profile) => {
+                self.has_own_profiler |= !session.is_sampling;
+                profile.add_to(&mut snapshot);
             }
-            None => self.open(process, &before).await?,
-        };
-        let mut session = Session::open(server.address()).await?;
-        if self.has_opened && !server.local.ip().is_loopback() {
-            self.signals = MAX_SIGNALS;
-            session.close_port().await;
-            return Err(io::Error::other(
-                "the debugger of Node.js would be open to the network; remove --inspect-port",
-            ));
-        }
-        session.call::<IgnoredAny>("NodeRuntime.notifyWhenWaitingForDisconnect", json!({"enabled": true})).await?;
-        session.call::<IgnoredAny>("HeapProfiler.startSampling", json!({"samplingInterval": SAMPLING_BYTES})).await?;
-        self.signals = 0;
-        Ok(session)
-    }
-
-    /// Lets the process open the port of its debugger.
-    async fn open(&mut self, process: &Process, before: &[Socket]) -> io::Result<Socket> {
-        if self.signals < MAX_SIGNALS {
-            self.signals += 1;
-            process.signal(Signal::USR1)?;
-            self.has_opened = true;
-            for _ in 0..50 {
-                sleep(Duration::from_millis(100)).await;
-                // A program that is starting can open its own port at the same time.
-                for server in descriptors::servers(process)?.into_iter().filter(|it| !before.contains(it)) {
-                    if find_url(server.address()).await.is_ok() {
-                        return Ok(server);
-                    }
-                }
+            // The program has stopped the profiler. The later end of this session would stop its next one.
+            None if session.is_sampling => {
+                self.has_own_profiler = true;
+                self.session = None;
+            }
+            None if self.has_own_profiler => {}
+            None => {
+                let parameters = json!({"samplingInterval": SAMPLING_BYTES});
+                session.is_sampling = true;
+                session.call::<IgnoredAny>("HeapProfiler.startSampling", parameters).await?;
             }
         }
-        Err(io::Error::other("Node.js doesn't open its debugger on SIGUSR1; start it with --inspect"))
+        // The profile lacks the objects that are older than the profiler.
+        snapshot.total = used_size;
+        Ok(Heap { snapshot, limit: limit.result.value })
     }
 
     /// Disconnects when the program is about to exit.
@@ -148,7 +187,12 @@ impl Debugger {
     }
 
     pub(super) async fn close(self) {
-        if let Some(session) = self.session.filter(|_| self.has_opened) {
+        let Some(server) = self.opened else { return };
+        let session = match self.session {
+            Some(session) => Ok(session),
+            None => Session::open(server.address()).await,
+        };
+        if let Ok(session) = session {
             session.close_port().await;
         }
     }
@@ -169,78 +213,35 @@ fn aborted(cause: impl std::fmt::Display) -> io::Error {
 
 impl Session {
     async fn open(server: SocketAddr) -> io::Result<Self> {
-        let (url, stream) = (find_url(server).await?, TcpStream::connect(server).await?);
+        let url = find_url(server).await?;
+        let stream = TcpStream::connect(server).await?;
         stream.set_nodelay(true)?;
         let limits =
             WebSocketConfig::default().max_message_size(Some(http::MAX_BYTES)).max_frame_size(Some(http::MAX_BYTES));
         let (socket, _) =
             timeout(http::TIMEOUT, client_async_with_config(url, stream, Some(limits))).await?.map_err(aborted)?;
-        Ok(Self { socket, last_id: 0, suspects: Suspects::default(), breakpoints: BTreeMap::new() })
+        Ok(Self { socket, last_id: 0, is_sampling: false })
     }
 
-    async fn heap<'a>(&mut self, ignore: &'a [String]) -> io::Result<Heap<'a>> {
-        let started = Instant::now();
-        self.call::<IgnoredAny>("HeapProfiler.collectGarbage", json!({})).await?;
-        let collection = Some(started.elapsed());
-        let Usage { used_size } = self.call("Runtime.getHeapUsage", json!({})).await?;
-        let mut snapshot = Snapshot::new(ignore);
-        let profile: v8::Sampled = self.call("HeapProfiler.getSamplingProfile", json!({})).await?;
-        profile.add_to(&mut snapshot);
-        for change in self.suspects.update(&profile.functions()) {
-            // Without this change, a leak has the name of its caller.
-            _ = self.apply(change).await;
-        }
-        // The profile lacks the objects that are older than the session.
-        snapshot.total = used_size;
-        let limit: Value =
-            self.call("Runtime.evaluate", evaluation("require('v8').getHeapStatistics().heap_size_limit")).await?;
-        Ok(Heap { snapshot, limit: limit["result"]["value"].as_f64(), collection })
-    }
-
-    /// Holds or releases a function. V8 doesn't optimize a function that has a breakpoint, even an inactive one.
-    async fn apply(&mut self, change: Change) -> io::Result<()> {
-        match change {
-            Change::Hold(location) => {
-                if self.breakpoints.is_empty() {
-                    self.call::<IgnoredAny>("Debugger.setSkipAllPauses", json!({"skip": true})).await?;
-                    self.call::<IgnoredAny>("Debugger.enable", json!({"maxScriptsCacheSize": 0})).await?;
-                    self.call::<IgnoredAny>("Debugger.setBreakpointsActive", json!({"active": false})).await?;
-                }
-                let breakpoint = self.call("Debugger.setBreakpoint", json!({"location": location})).await?;
-                self.breakpoints.insert(location, breakpoint);
-            }
-            Change::Release(location) => {
-                if let Some(breakpoint) = self.breakpoints.remove(&location) {
-                    self.call::<IgnoredAny>("Debugger.removeBreakpoint", json!(breakpoint)).await?;
-                }
-                if self.breakpoints.is_empty() {
-                    self.call::<IgnoredAny>("Debugger.disable", json!({})).await?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Closes the port. The debugger doesn't respond to this, and waits for the end of the session.
     async fn close_port(mut self) {
-        _ = timeout(
-            Duration::from_secs(2),
-            self.call::<IgnoredAny>("Runtime.evaluate", evaluation("process._debugEnd()")),
-        )
-        .await;
+        _ = timeout(CLOSE_TIME, self.call::<IgnoredAny>("Runtime.evaluate", evaluation("process._debugEnd()"))).await;
     }
 
+    /// Returns the result of a request that must not be rejected.
     async fn call<T: DeserializeOwned>(&mut self, method: &str, params: Value) -> io::Result<T> {
+        let Incoming { result, error, .. } = self.request(method, params).await?;
+        result.ok_or_else(|| io::Error::other(format!("Node.js has rejected {method}: {}", error.unwrap_or_default())))
+    }
+
+    async fn request<T: DeserializeOwned>(&mut self, method: &str, params: Value) -> io::Result<Incoming<T>> {
         self.last_id += 1;
         let request = json!({"id": self.last_id, "method": method, "params": params});
         let exchange = async {
             self.socket.send(Message::text(request.to_string())).await.map_err(aborted)?;
             loop {
-                let Incoming { id, result, error, .. } = self.receive::<T>().await?;
-                if id == Some(self.last_id) {
-                    return result.ok_or_else(|| {
-                        io::Error::other(format!("Node.js has rejected {method}: {}", error.unwrap_or_default()))
-                    });
+                let incoming = self.receive::<T>().await?;
+                if incoming.id == Some(self.last_id) {
+                    return Ok(incoming);
                 }
             }
         };

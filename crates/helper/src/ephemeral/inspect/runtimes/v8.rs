@@ -1,8 +1,8 @@
 //! Sampling heap profiles of V8, which count the living objects by the stack that has allocated them.
 
-use std::{collections::BTreeMap, io};
+use std::io;
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, de::DeserializeOwned};
 use soak_pprof::Frame;
 
 use super::{super::tracker::Snapshot, site_name};
@@ -33,30 +33,16 @@ struct Node {
 struct CallFrame {
     function_name: String,
     url: String,
-    #[serde(flatten)]
-    location: Location,
-}
-
-/// Start of a function. Lines and columns count from 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(super) struct Location {
-    pub script_id: String,
-    pub line_number: i64,
-    pub column_number: i64,
-}
-
-/// Bytes that a function holds.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Sizes {
-    /// Including the functions of Node.js and V8 that it calls.
-    pub own: f64,
-    pub with_callees: f64,
+    /// Line of the start of the function, counted from 0.
+    #[serde(default)]
+    line_number: i64,
 }
 
 /// Parses a message of the debugger, which can be deeper than `serde_json` allows by default.
 pub(super) fn parse<T: DeserializeOwned>(message: &str) -> io::Result<T> {
-    let (mut depth, mut is_string, mut is_escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut is_string = false;
+    let mut is_escaped = false;
     for byte in message.bytes() {
         match byte {
             _ if std::mem::take(&mut is_escaped) => {}
@@ -79,13 +65,6 @@ impl Sampled {
     pub(super) fn add_to(&self, snapshot: &mut Snapshot<'_>) {
         self.profile.head.children.iter().for_each(|node| node.add_to(snapshot, &mut Vec::new()));
     }
-
-    /// Returns the sizes of the functions of the program.
-    pub(super) fn functions(&self) -> BTreeMap<Location, Sizes> {
-        let mut functions = BTreeMap::new();
-        self.profile.head.count(&mut functions);
-        functions
-    }
 }
 
 fn is_program(file: &str) -> bool {
@@ -93,27 +72,12 @@ fn is_program(file: &str) -> bool {
 }
 
 impl Node {
-    /// Adds the functions of the program at and below this node. Returns the sizes that count for its caller.
-    fn count(&self, functions: &mut BTreeMap<Location, Sizes>) -> Sizes {
-        let add = |one: Sizes, other: Sizes| Sizes {
-            own: one.own + other.own,
-            with_callees: one.with_callees + other.with_callees,
-        };
-        let start = Sizes { own: self.self_size, with_callees: self.self_size };
-        let sizes = self.children.iter().map(|child| child.count(functions)).fold(start, add);
-        if !is_program(&self.call_frame.url) {
-            return sizes;
-        }
-        let total = functions.entry(self.call_frame.location.clone()).or_default();
-        *total = add(*total, sizes);
-        Sizes { own: 0.0, ..sizes }
-    }
-
     /// Adds this node and its children. `frames` are its callers, innermost first.
     fn add_to<'a>(&'a self, snapshot: &mut Snapshot<'_>, frames: &mut Vec<Frame<'a>>) {
-        let CallFrame { function_name, url, location: Location { line_number, .. } } = &self.call_frame;
+        let CallFrame { function_name, url, line_number } = &self.call_frame;
         let function = if function_name.is_empty() { "anonymous function" } else { function_name };
-        let (file, line) = (url.trim_start_matches("file://"), line_number.saturating_add(1).try_into().unwrap_or(0));
+        let file = url.trim_start_matches("file://");
+        let line = line_number.saturating_add(1).try_into().unwrap_or(0);
         frames.insert(0, Frame { function: function.into(), file: file.into(), line });
         if self.self_size > 0.0 {
             let own = frames.iter().find(|frame| is_program(&frame.file));

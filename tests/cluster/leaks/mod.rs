@@ -1,5 +1,7 @@
 //! A `podLeaks` monitor inspects a Go server whose image has no shell, under the restricted Pod Security Standard.
 
+mod runtimes;
+
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -11,32 +13,7 @@ fn operator(namespace: &Namespace) -> Operator {
     Operator::start_in_namespace(namespace, "soak-system", &["--helper-image", &operator_image()])
 }
 
-/// Starts a server that leaks a resource, and returns a request to it.
-async fn serve(namespace: &Namespace, leak: &str) -> Value {
-    let security =
-        json!({"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]}});
-    let container = json!({
-        "name": "shop", "image": "localhost/leaks-go:1", "args": [leak], "securityContext": security,
-        "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},
-        "resources": {"requests": {"cpu": "100m"}, "limits": {"memory": "256Mi"}},
-    });
-    let security = json!({"runAsNonRoot": true, "runAsUser": 1234, "seccompProfile": {"type": "RuntimeDefault"}});
-    let spec = json!({"serviceAccountName": "soak", "containers": [container], "securityContext": security});
-    namespace.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": leak, "labels": {"leak": leak}}, "spec": spec})).await;
-    let address = wait_for("the server", || async {
-        let status = namespace.pods().get(leak).await.ok()?.status?;
-        status.pod_ip.filter(|_| status.container_statuses.iter().flatten().any(|it| it.ready))
-    });
-    json!({"name": leak, "url": format!("http://{}:8080/", address.await)})
-}
-
-fn check<'a>(run: &'a SoakRun, name: &str) -> &'a str {
-    let mut results = run.status.as_ref().unwrap().check_results().iter();
-    &results.find(|it| it.status.name == name).unwrap().status.message
-}
-
-#[tokio::test]
-async fn leaking_function_is_named_after_crash_of_operator() {
+async fn restricted_namespace() -> Namespace {
     let namespace = Namespace::create("leaks").await;
     let labels = json!({"pod-security.kubernetes.io/enforce": "restricted", "soak.dev/injection": "allowed"});
     namespace
@@ -47,6 +24,42 @@ async fn leaking_function_is_named_after_crash_of_operator() {
         {"apiGroups": [""], "resources": ["pods/ephemeralcontainers"], "verbs": ["patch"]},
     ]);
     namespace.allow("inspect", rules).await;
+    namespace
+}
+
+/// Starts a Go server that leaks a resource, and returns a request to it.
+async fn serve(namespace: &Namespace, leak: &str) -> Value {
+    serve_with(namespace, leak, leak, json!({"image": "localhost/leaks-go:1", "args": [leak]})).await
+}
+
+/// Starts a pod with the label `leak`, and returns a request to it.
+async fn serve_with(namespace: &Namespace, name: &str, leak: &str, mut container: Value) -> Value {
+    container["name"] = "shop".into();
+    container["securityContext"] =
+        json!({"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]}});
+    container["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+    container["resources"] = json!({"requests": {"cpu": "100m"}, "limits": {"memory": "256Mi"}});
+    let security = json!({"runAsNonRoot": true, "runAsUser": 1234, "seccompProfile": {"type": "RuntimeDefault"}});
+    let spec = json!({
+        "serviceAccountName": "soak", "containers": [container], "securityContext": security, "terminationGracePeriodSeconds": 1,
+        "volumes": [{"name": "tmp", "emptyDir": {}}],
+    });
+    namespace.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"leak": leak}}, "spec": spec})).await;
+    let address = wait_for("the server", || async {
+        let status = namespace.pods().get(name).await.ok()?.status?;
+        status.pod_ip.filter(|_| status.container_statuses.iter().flatten().any(|it| it.ready))
+    });
+    json!({"name": name, "url": format!("http://{}:8080/", address.await)})
+}
+
+fn check<'a>(run: &'a SoakRun, name: &str) -> &'a str {
+    let mut results = run.status.as_ref().unwrap().check_results().iter();
+    &results.find(|it| it.status.name == name).unwrap().status.message
+}
+
+#[tokio::test]
+async fn leaking_function_is_named_after_crash_of_operator() {
+    let namespace = restricted_namespace().await;
     let requests = [serve(&namespace, "goroutine").await, serve(&namespace, "none").await];
     let monitor = |name: &str, leak: &str| {
         let gauges = json!({"port": 8080, "names": ["shop_open_carts"]});

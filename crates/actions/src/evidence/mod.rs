@@ -1,4 +1,9 @@
 //! Reads the logs, events and states of pods of the system under test, with the permissions of the run. Nothing is redacted yet.
+//!
+//! This folder may use `soak-net`, and changes nothing in a cluster.
+
+mod keeper;
+mod kept;
 
 use std::{
     cmp::Reverse,
@@ -23,7 +28,6 @@ use crate::{
 use soak_api::{
     names::label,
     records::{EventRecord, PodContainerRecord, PodRecord},
-    spec::selector::Selector,
     text,
 };
 use soak_net::cluster::{
@@ -32,6 +36,15 @@ use soak_net::cluster::{
     pages::Pages,
 };
 
+pub use keeper::{Keeper, Selection};
+pub use kept::Kept;
+
+/// Maximum length of a line or a message in a record, in bytes.
+pub const LINE_BYTES: usize = 400;
+/// Maximum length of a log in a record, in bytes.
+pub const LOG_BYTES: usize = 6_144;
+/// State of a pod that is being deleted.
+const TERMINATING: &str = "Terminating";
 /// Maximum number of pods in a record.
 pub const MAX_PODS: usize = 8;
 /// Maximum number of events in a record.
@@ -58,26 +71,25 @@ pub struct SystemPods {
 }
 
 impl SystemPods {
-    /// Lists the pods. `client` must act as the run's service account, and `namespace` must be a valid name.
-    pub async fn list(client: Client, namespace: &str, selector: &Selector) -> Result<Self, ApiFailure> {
+    /// Lists the pods.
+    pub async fn list(Selection { client, namespace, selector }: &Selection) -> Result<Self, ApiFailure> {
         let api = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
         let mut pages = Pages::new(&api, ListParams::default().labels_from(selector), MAX_LISTED.0);
         let mut pods: Vec<DynamicObject> = Vec::new();
         while let Some(page) = pages.next().await? {
             pods.extend(page);
-            pods.retain(|pod| is_path_segment(&pod.name_any()) && !pod.labels().contains_key(label::WORKER));
+            pods.retain(is_of_system);
             pods.sort_by_key(|pod| {
                 (is_ready(pod) && containers(pod).into_iter().all(is_healthy), Reverse(pod.creation_timestamp()))
             });
             pods.truncate(MAX_PODS);
         }
-        Ok(Self { client, namespace: namespace.to_owned(), pods })
+        Ok(Self { client: client.clone(), namespace: namespace.clone(), pods })
     }
 
     /// Returns the names of the Secrets that the pods use.
     pub fn secret_names(&self) -> BTreeSet<String> {
-        let names = self.pods.iter().flat_map(|pod| soak_plan::permissions::referenced_secrets(&pod.data["spec"]));
-        names.filter(|name| is_path_segment(name)).collect()
+        self.pods.iter().flat_map(secret_names).collect()
     }
 
     /// Returns the images of the pods' containers, each with the digest that its node has pulled.
@@ -100,39 +112,24 @@ impl SystemPods {
     /// Returns up to `limit` pods with their logs since a time. Adds the first failure to read a log to `problems`.
     pub async fn describe(&self, limit: usize, since: DateTime<Utc>, problems: &mut Vec<String>) -> Vec<PodRecord> {
         let api: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let (mut records, mut failure): (Vec<PodRecord>, _) =
-            (self.pods.iter().take(limit).map(describe_pod).collect(), None);
-        for PodRecord { name, containers, .. } in &mut records {
-            for container in containers {
-                let read = |previous: bool| read_log(&api, name, &container.name, (!previous).then_some(since));
-                let has_previous = !container.last_state.is_empty();
-                let logs = join_all([false].into_iter().chain(has_previous.then_some(true)).map(read)).await;
-                for (log, result) in [&mut container.log, &mut container.previous_log].into_iter().zip(logs) {
-                    match result {
-                        Ok(text) => *log = text,
-                        // The container has not started, or was removed.
-                        Err(ApiFailure { class: Class::NotFound | Class::Invalid, .. }) => {}
-                        Err(error) => {
-                            failure.get_or_insert_with(|| format!("failed to read the log of pod {name}: {error}"));
-                        }
-                    }
-                }
-                // While a container waits for its restart, both logs are the same.
-                if container.previous_log.ends_with(&container.log) {
-                    container.log.clear();
-                }
-            }
-        }
-        problems.extend(failure);
+        let mut records: Vec<PodRecord> = self.pods.iter().take(limit).map(describe_pod).collect();
+        // The pods can be about to be deleted.
+        let failures = join_all(records.iter_mut().map(|pod| add_logs(&api, pod, since))).await;
+        problems.extend(failures.into_iter().flatten().next());
         records
     }
 
-    /// Returns the events of the pods since a time, and those of deleted pods of the same controller. Warnings are preferred.
-    pub async fn events(&self, since: DateTime<Utc>) -> Result<Vec<EventRecord>, ApiFailure> {
+    /// Returns the events of the pods since a time, of deleted pods of the same controller, and of `other_pods`. Warnings are preferred.
+    pub async fn events(
+        &self,
+        since: DateTime<Utc>,
+        other_pods: &BTreeSet<String>,
+    ) -> Result<Vec<EventRecord>, ApiFailure> {
         let is_selected = |name: &str| {
             let is_sibling =
                 |pod: &DynamicObject| pod.metadata.generate_name.as_ref().is_some_and(|it| name.starts_with(it));
-            self.pods.iter().any(|pod| pod.metadata.name.as_deref() == Some(name) || is_sibling(pod))
+            other_pods.contains(name)
+                || self.pods.iter().any(|pod| pod.metadata.name.as_deref() == Some(name) || is_sibling(pod))
         };
         let api = Api::namespaced_with(self.client.clone(), &self.namespace, &ApiResource::erase::<Event>(&()));
         let mut pages = Pages::new(&api, ListParams::default().fields("involvedObject.kind=Pod"), MAX_LISTED.1);
@@ -147,27 +144,60 @@ impl SystemPods {
     }
 }
 
-/// Returns the end of the log since a time. Without a time, reads the log of the previous container.
+fn is_of_system(pod: &DynamicObject) -> bool {
+    is_path_segment(&pod.name_any()) && !pod.labels().contains_key(label::WORKER)
+}
+
+fn secret_names(pod: &DynamicObject) -> impl Iterator<Item = String> {
+    soak_plan::permissions::referenced_secrets(&pod.data["spec"]).into_iter().filter(|name| is_path_segment(name))
+}
+
+/// Adds the logs of all containers of a pod. Returns the first failure.
+async fn add_logs(api: &Api<Pod>, pod: &mut PodRecord, since: DateTime<Utc>) -> Option<String> {
+    let mut failure = None;
+    for container in &mut pod.containers {
+        let mut reads = vec![read_log(api, &pod.name, current(&container.name), Some(since))];
+        if !container.last_state.is_empty() {
+            reads.push(read_log(api, &pod.name, previous(&container.name), None));
+        }
+        let logs = join_all(reads).await;
+        for (log, result) in [&mut container.log, &mut container.previous_log].into_iter().zip(logs) {
+            match result {
+                Ok(text) => *log = text,
+                // The container has not started, or was removed.
+                Err(ApiFailure { class: Class::NotFound | Class::Invalid, .. }) => {}
+                Err(error) => {
+                    failure.get_or_insert_with(|| format!("failed to read the log of pod {}: {error}", pod.name));
+                }
+            }
+        }
+        // While a container waits for its restart, both logs are the same.
+        if container.previous_log.ends_with(&container.log) {
+            container.log.clear();
+        }
+    }
+    failure
+}
+
+fn current(container: &str) -> LogParams {
+    LogParams { container: Some(container.to_owned()), tail_lines: Some(READ_LINES), ..LogParams::default() }
+}
+
+fn previous(container: &str) -> LogParams {
+    LogParams { previous: true, ..current(container) }
+}
+
 async fn read_log(
     api: &Api<Pod>,
     pod: &str,
-    container: &str,
+    params: LogParams,
     since: Option<DateTime<Utc>>,
 ) -> Result<String, ApiFailure> {
-    let (container, previous) = (Some(container.to_owned()), since.is_none());
-    let params = LogParams { container, previous, tail_lines: Some(READ_LINES), ..LogParams::default() };
-    let mut kept = DistinctLines::default();
-    let read = async {
-        let mut log = LogLines::open(api, pod, params, since).await?;
-        while let Some((at, line)) = log.next().await? {
-            kept.push(at, &line);
-        }
-        Ok::<_, ApiFailure>(())
-    };
-    timeout(LOG_TIMEOUT, read)
+    let mut lines = DistinctLines::default();
+    timeout(LOG_TIMEOUT, lines.read(api, pod, params, since))
         .await
         .map_err(|_| ApiFailure::definite(Class::Transient, "the node did not respond in time"))??;
-    Ok(kept.0.into_iter().map(|(_, line)| line + "\n").collect())
+    Ok(lines.into_text())
 }
 
 /// Last lines of a log with their patterns. An access log would otherwise displace the one line that explains a failure.
@@ -175,6 +205,23 @@ async fn read_log(
 struct DistinctLines(VecDeque<(String, String)>);
 
 impl DistinctLines {
+    async fn read(
+        &mut self,
+        api: &Api<Pod>,
+        pod: &str,
+        params: LogParams,
+        since: Option<DateTime<Utc>>,
+    ) -> Result<(), ApiFailure> {
+        let mut log = LogLines::open(api, pod, params, since).await?;
+        while let Some((at, line)) = log.next().await? {
+            self.push(at, &line);
+        }
+        Ok(())
+    }
+
+    fn into_text(self) -> String {
+        self.0.into_iter().map(|(_, line)| line + "\n").collect()
+    }
     fn push(&mut self, at: DateTime<Utc>, line: &str) {
         let line = text::cut(line, KEPT_BYTES);
         let pattern = text::pattern(&line);
@@ -210,7 +257,7 @@ fn is_healthy(container: &Value) -> bool {
 fn describe_pod(pod: &DynamicObject) -> PodRecord {
     let status = &pod.data["status"];
     let phase =
-        if pod.metadata.deletion_timestamp.is_some() { "Terminating".to_owned() } else { field(&status["phase"]) };
+        if pod.metadata.deletion_timestamp.is_some() { TERMINATING.to_owned() } else { field(&status["phase"]) };
     let causes = [&status["reason"], &status["message"], &condition(pod, "PodScheduled")["message"]].map(field);
     let mut containers = containers(pod);
     // Init containers that have finished come last.
@@ -225,6 +272,8 @@ fn describe_pod(pod: &DynamicObject) -> PodRecord {
     };
     PodRecord {
         name: pod.name_any(),
+        uid: text::cut(&pod.uid().unwrap_or_default(), 64),
+        at: None,
         node: field(&pod.data["spec"]["nodeName"]),
         state: join([phase].into_iter().chain(causes), ": "),
         ready: is_ready(pod),

@@ -1,0 +1,114 @@
+//! Names the peers of sockets after their Services, if the run may read those.
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+
+use k8s_openapi::api::core::v1::Service;
+use kube::{
+    Api, Client, ResourceExt,
+    api::{DynamicObject, ListParams},
+};
+
+use soak_api::checkpoint::Inspection;
+use soak_net::cluster::error::ApiFailure;
+
+/// Maximum number of addresses that a monitor looks up.
+const MAX_ADDRESSES: usize = 64;
+/// Maximum number of Services in a response.
+const MAX_SERVICES: u32 = 250;
+
+/// Names of the addresses that were looked up. `None` stands for an address without a known Service.
+#[derive(Default)]
+pub(super) struct Peers(BTreeMap<IpAddr, Option<String>>);
+
+impl Peers {
+    /// Returns an address of an inspection that must be looked up.
+    pub(super) fn find_unknown(&self, inspection: &Inspection) -> Option<IpAddr> {
+        if self.0.len() >= MAX_ADDRESSES {
+            return None;
+        }
+        let mut addresses = inspection.profiles.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
+        addresses.find(|address| !address.is_loopback() && !self.0.contains_key(address))
+    }
+
+    /// Finds the Service that has an address, or that selects the pod with it. `pods` are all pods of the namespace.
+    pub(super) async fn look_up(
+        &mut self,
+        address: IpAddr,
+        client: Client,
+        namespace: &str,
+        pods: &[Arc<DynamicObject>],
+    ) {
+        match find_name(&address.to_string(), client, namespace, pods).await {
+            Err(failure) if failure.class.is_transient() => {}
+            name => _ = self.0.insert(address, name.unwrap_or(None)),
+        }
+    }
+
+    /// Replaces the known addresses in the names of sites.
+    pub(super) fn rename(&self, inspection: &mut Arc<Inspection>) {
+        let name_of = |peer: Option<IpAddr>| self.0.get(&peer?)?.as_ref();
+        if !inspection.profiles.iter().flat_map(|it| &it.sites).any(|site| name_of(site.peer).is_some()) {
+            return;
+        }
+        for site in Arc::make_mut(inspection).profiles.iter_mut().flat_map(|it| &mut it.sites) {
+            if let Some(name) = name_of(site.peer)
+                && let Some(address) = site.peer.take()
+            {
+                site.name = site.name.replace(&host(address), name);
+            }
+        }
+    }
+}
+
+async fn find_name(
+    address: &str,
+    client: Client,
+    namespace: &str,
+    pods: &[Arc<DynamicObject>],
+) -> Result<Option<String>, ApiFailure> {
+    let pod = pods.iter().find(|pod| pod.data["status"]["podIP"] == address);
+    let is_peer = |service: &&Service| {
+        let selector = service.spec.as_ref().and_then(|spec| spec.selector.as_ref()).filter(|it| !it.is_empty());
+        let selects_pod = selector
+            .zip(pod)
+            .is_some_and(|(selector, pod)| selector.iter().all(|(key, value)| pod.labels().get(key) == Some(value)));
+        selects_pod || addresses(service).any(|it| it == address)
+    };
+    if let Some(service) = list(client.clone(), namespace).await?.iter().find(is_peer) {
+        return Ok(Some(service.name_any()));
+    }
+    let params = ListParams::default().fields(&format!("spec.clusterIP={address}")).limit(1);
+    let others = Api::<Service>::all(client).list(&params).await?;
+    Ok(others.items.first().map(|it| format!("{}.{}", it.name_any(), it.namespace().unwrap_or_default())))
+}
+
+async fn list(client: Client, namespace: &str) -> Result<Vec<Service>, ApiFailure> {
+    Ok(Api::namespaced(client, namespace).list(&ListParams::default().limit(MAX_SERVICES)).await?.items)
+}
+
+fn addresses(service: &Service) -> impl Iterator<Item = &String> {
+    service.spec.iter().flat_map(|spec| spec.cluster_ips.iter().flatten())
+}
+
+/// Returns an address as it stands before a port.
+fn host(address: IpAddr) -> String {
+    if address.is_ipv6() { format!("[{address}]") } else { address.to_string() }
+}
+
+/// Adds a copy with the address for each item of `ignore` that names a Service and a port, because an inspector knows only addresses.
+pub(super) async fn add_addresses(ignore: &mut Vec<String>, client: Client, namespace: &str) {
+    if !ignore.iter().any(|item| item.contains(':')) {
+        return;
+    }
+    let mut copies = Vec::new();
+    for service in list(client, namespace).await.unwrap_or_default() {
+        for address in addresses(&service).filter_map(|it| it.parse().ok()) {
+            copies.extend(ignore.iter().filter_map(|item| {
+                let (before, port) = item.split_once(':')?;
+                let start = before.strip_suffix(&service.name_any())?;
+                (start.is_empty() || start.ends_with(' ')).then(|| format!("{start}{}:{port}", host(address)))
+            }));
+        }
+    }
+    ignore.extend(copies);
+}
