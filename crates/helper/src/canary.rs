@@ -10,8 +10,8 @@ use std::{
 use clap::Args;
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg, setsockopt, sockopt};
 
-use super::{
-    ExitStatus,
+use super::ExitStatus;
+use crate::node::{
     effect::{CLOSED_PORT, RESPONSE_TIME},
     prefix::Prefix,
 };

@@ -7,35 +7,20 @@
 //!
 //! This crate may use `soak-load`, `soak-pprof`, `soak-analysis` and `soak-api`, but no client of a cluster.
 
-mod action;
 pub mod artifacts;
-mod background;
 mod canary;
-mod dns;
-mod effect;
 pub mod ephemeral;
-mod lifecycle;
-mod network;
-mod partition;
-mod prefix;
-mod pressure;
-mod process_scope;
-mod resolv;
-mod shape;
-mod signals;
+mod node;
 mod stress;
 
 use std::{fs::File, io::Write, path::PathBuf, process::ExitCode};
 
-use chrono::{DateTime, Utc};
-use clap::{Args, Subcommand, ValueEnum};
+use clap::Subcommand;
 
 use soak_api::status::injection::FaultFigures;
 
-pub use action::HelperAction;
 pub use canary::Canary;
-pub use prefix::Prefix;
-pub use shape::Peer;
+pub use node::{HelperAction, HelperMode, NodeHelper, Peer, Prefix};
 pub use stress::Stress;
 
 /// Path of the binary in the operator's image.
@@ -136,49 +121,10 @@ pub enum Command {
     Install { path: PathBuf },
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum HelperMode {
-    /// Inject the fault, keep it for its duration, and revert it.
-    #[default]
-    Make,
-    /// Check whether the fault is active.
-    Check,
-    /// Revert the fault of another helper.
-    Undo,
-}
-
-/// Arguments of the node helper.
-#[derive(Clone, Debug, Args)]
-pub struct NodeHelper {
-    /// Mode of the helper.
-    #[arg(long, value_enum, default_value_t)]
-    pub act: HelperMode,
-    /// UID of the pod.
-    #[arg(long)]
-    pub pod: String,
-    /// ID of the container, with or without the prefix of the runtime.
-    #[arg(long)]
-    pub container: String,
-    /// Unique name of the fault.
-    #[arg(long)]
-    pub key: String,
-    /// Time after which the fault is not injected.
-    #[arg(long)]
-    pub not_after: Option<DateTime<Utc>>,
-    /// Time at which the fault is reverted at the latest.
-    #[arg(long)]
-    pub until: Option<DateTime<Utc>>,
-    /// Duration of the fault in milliseconds.
-    #[arg(long = "for-ms")]
-    pub duration_ms: Option<u64>,
-    #[command(subcommand)]
-    pub action: HelperAction,
-}
-
 /// Runs a program.
 pub fn main(command: Command) -> ExitCode {
     match command {
-        Command::NodeHelper(helper) => block_on(lifecycle::run(&helper)),
+        Command::NodeHelper(helper) => block_on(node::run(&helper)),
         Command::Canary(canary) => canary.run().into(),
         Command::Stress(stress) => block_on(stress.run()),
         Command::Artifacts(artifacts) => block_on(artifacts.run()),

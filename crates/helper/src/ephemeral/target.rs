@@ -8,7 +8,7 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-use crate::{ExitStatus, process_scope::strip_runtime};
+use crate::{ExitStatus, node::process_scope::strip_runtime};
 
 /// Length of the unit of times in `/proc`, which is the same on all supported architectures.
 const TICK_MILLISECONDS: u64 = 10;
@@ -143,7 +143,8 @@ pub(super) fn processes(container: &str) -> Vec<Process> {
     let parse = |pid| {
         let process = Process::parse(pid, &read(pid, "status")?)?;
         // With cgroup v1, a zombie has left its cgroup, but its parent hasn't.
-        let member = if process.is_zombie { crate::process_scope::parent_process("/proc".as_ref(), pid)? } else { pid };
+        let member =
+            if process.is_zombie { crate::node::process_scope::parent_process("/proc".as_ref(), pid)? } else { pid };
         read(member, "cgroup")?.contains(strip_runtime(container)).then_some(process)
     };
     let mut all: Vec<Process> = all_pids().filter_map(parse).collect();

@@ -4,7 +4,7 @@ use std::{fs, path::Path, str::FromStr};
 
 /// Part of a node's processes, identified by the name of a cgroup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ProcessScope<'a> {
+pub(crate) enum ProcessScope<'a> {
     /// UID of a pod and ID of its container. The ID alone is not enough, because a tenant may be able to write it into the pod's status.
     Container(&'a str, &'a str),
     /// UID of a pod. Includes all containers and the sandbox.
@@ -14,7 +14,7 @@ pub(super) enum ProcessScope<'a> {
 impl ProcessScope<'_> {
     /// Returns whether a `/proc/PID/cgroup` file belongs to this scope. Supports cgroup v1 and v2, and the names that containerd, CRI-O and
     /// Docker use with and without systemd.
-    pub(super) fn contains(self, cgroup: &str) -> bool {
+    pub(crate) fn contains(self, cgroup: &str) -> bool {
         let paths = cgroup.lines().filter_map(|line| line.splitn(3, ':').nth(2));
         let is_in_pod = match self {
             Self::Container(pod, _) => Self::Pod(pod).contains(cgroup),
@@ -43,12 +43,12 @@ impl ProcessScope<'_> {
 }
 
 /// Returns a container ID without the prefix of its runtime.
-pub(super) fn strip_runtime(id: &str) -> &str {
+pub(crate) fn strip_runtime(id: &str) -> &str {
     id.rsplit_once("://").map_or(id, |(_, id)| id)
 }
 
 /// Returns the processes in a scope, sorted by PID.
-pub(super) fn list_processes(proc: &Path, scope: ProcessScope<'_>) -> std::io::Result<Vec<u32>> {
+pub(crate) fn list_processes(proc: &Path, scope: ProcessScope<'_>) -> std::io::Result<Vec<u32>> {
     let mut pids = Vec::new();
     for entry in fs::read_dir(proc)? {
         let Some(pid) = entry?.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
@@ -60,22 +60,22 @@ pub(super) fn list_processes(proc: &Path, scope: ProcessScope<'_>) -> std::io::R
     Ok(pids)
 }
 
-pub(super) fn is_in_scope(proc: &Path, pid: u32, scope: ProcessScope<'_>) -> bool {
+pub(crate) fn is_in_scope(proc: &Path, pid: u32, scope: ProcessScope<'_>) -> bool {
     fs::read_to_string(proc.join(pid.to_string()).join("cgroup")).is_ok_and(|text| scope.contains(&text))
 }
 
 /// Returns the state of a process (`R`, `S`, `T`, …), or `None` if it has exited.
-pub(super) fn process_state(proc: &Path, pid: u32) -> Option<char> {
+pub(crate) fn process_state(proc: &Path, pid: u32) -> Option<char> {
     stat_field(proc, pid, 0)
 }
 
 /// Returns the parent of a process, or `None` if the process has exited.
-pub(super) fn parent_process(proc: &Path, pid: u32) -> Option<u32> {
+pub(crate) fn parent_process(proc: &Path, pid: u32) -> Option<u32> {
     stat_field(proc, pid, 1)
 }
 
 /// Returns the time at which a process has started, in ticks since the start of the node.
-pub(super) fn start_time(proc: &Path, pid: u32) -> Option<u64> {
+pub(crate) fn start_time(proc: &Path, pid: u32) -> Option<u64> {
     stat_field(proc, pid, 19)
 }
 

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, net::IpAddr};
 
-pub(super) const PORT: u16 = 53;
+pub(crate) const PORT: u16 = 53;
 
 /// Types of records.
 const ADDRESS: u8 = 1;
@@ -22,17 +22,17 @@ fn query(name: &str, type_: u8) -> Vec<u8> {
 }
 
 /// Returns a query that the DNS server of a cluster answers without asking another server.
-pub(super) fn lookup() -> Vec<u8> {
+pub(crate) fn lookup() -> Vec<u8> {
     query("kubernetes.default.svc.cluster.local", ADDRESS)
 }
 
 /// Returns the queries for the addresses of a name, of both versions of IP.
-pub(super) fn address_queries(name: &str) -> [Vec<u8>; 2] {
+pub(crate) fn address_queries(name: &str) -> [Vec<u8>; 2] {
     [ADDRESS, ADDRESS_V6].map(|type_| query(name, type_))
 }
 
 /// Returns the addresses in a response.
-pub(super) fn addresses(response: &[u8]) -> Vec<IpAddr> {
+pub(crate) fn addresses(response: &[u8]) -> Vec<IpAddr> {
     let count = response.get(7).copied().unwrap_or(0);
     let mut rest =
         response.get(HEADER_BYTES..).and_then(read_name).and_then(|(_, rest)| rest.get(4..)).unwrap_or_default();
@@ -50,7 +50,7 @@ pub(super) fn addresses(response: &[u8]) -> Vec<IpAddr> {
 }
 
 /// Returns the query for the name of an address.
-pub(super) fn reverse_lookup(address: IpAddr) -> Vec<u8> {
+pub(crate) fn reverse_lookup(address: IpAddr) -> Vec<u8> {
     let mut name = String::new();
     let _ = match address {
         IpAddr::V4(v4) => v4.octets().iter().rev().try_for_each(|byte| write!(name, "{byte}.")),
@@ -62,12 +62,12 @@ pub(super) fn reverse_lookup(address: IpAddr) -> Vec<u8> {
 }
 
 /// Returns whether a response has a result, which includes that the name doesn't exist. A cache whose server is blocked reports a failure.
-pub(super) fn is_answer(response: &[u8]) -> bool {
+pub(crate) fn is_answer(response: &[u8]) -> bool {
     response.get(3).is_some_and(|flags| matches!(flags & 15, 0 | 3))
 }
 
 /// Returns `NAMESPACE/NAME` if the response to a reverse lookup names a Service. The names of pods have one more label.
-pub(super) fn service_name(response: &[u8]) -> Option<String> {
+pub(crate) fn service_name(response: &[u8]) -> Option<String> {
     let (_, rest) = read_name(response.get(HEADER_BYTES..)?)?;
     // The type and class of the question precede the first record.
     let (_, record) = read_name(rest.get(4..)?)?;

@@ -19,14 +19,14 @@ use super::{
 };
 
 /// Time for which a probe waits for a response.
-pub(super) const RESPONSE_TIME: Duration = Duration::from_secs(1);
+pub(crate) const RESPONSE_TIME: Duration = Duration::from_secs(1);
 /// Maximum number of addresses that get a probe.
 const MAX_PROBES: usize = 64;
 /// Port of the discard protocol. It is closed almost everywhere, so a host that gets a packet reports an error.
-pub(super) const CLOSED_PORT: u16 = 9;
+pub(crate) const CLOSED_PORT: u16 = 9;
 
 /// Returns an error if one of these DNS servers still answers.
-pub(super) async fn check_lookups_fail(servers: &[IpAddr]) -> io::Result<()> {
+pub(crate) async fn check_lookups_fail(servers: &[IpAddr]) -> io::Result<()> {
     let query = dns::lookup();
     let responses = exchange_all(servers.iter().map(|server| ((*server, dns::PORT).into(), query.clone()))).await;
     let Some((server, _)) = responses.iter().find(|(_, it)| it.as_deref().is_ok_and(dns::is_answer)) else {
@@ -56,7 +56,7 @@ pub(super) async fn check_addresses_are_silent(blockade: &Blockade) -> io::Resul
 
 /// Returns an error if one of the ranges is the address of a Service that no route can block. Some network plugins, such as Cilium, replace
 /// it with the address of a pod when a socket connects. They do this only for the ports of the Service, which a probe doesn't know.
-pub(super) async fn check_services_are_routed(ranges: &[Prefix], dns_server: IpAddr) -> io::Result<()> {
+pub(crate) async fn check_services_are_routed(ranges: &[Prefix], dns_server: IpAddr) -> io::Result<()> {
     let server = SocketAddr::from((dns_server, dns::PORT));
     if !is_replaced(server).await {
         return Ok(());
@@ -109,7 +109,7 @@ async fn connect(destination: SocketAddr) -> io::Result<UdpSocket> {
 }
 
 /// Sends each packet to its destination, and returns the responses.
-pub(super) async fn exchange_all(
+pub(crate) async fn exchange_all(
     packets: impl Iterator<Item = (SocketAddr, Vec<u8>)>,
 ) -> Vec<(IpAddr, io::Result<Vec<u8>>)> {
     let exchange = |(destination, packet): (SocketAddr, Vec<u8>)| async move {

@@ -15,18 +15,18 @@ pub struct Prefix {
 
 impl Prefix {
     /// Returns the range with all addresses of one family.
-    pub(super) const fn all_addresses(v6: bool) -> Self {
+    pub(crate) const fn all_addresses(v6: bool) -> Self {
         let address =
             if v6 { IpAddr::V6(std::net::Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED) };
         Self { address, length: 0 }
     }
 
-    pub(super) fn contains(self, address: IpAddr) -> bool {
+    pub(crate) fn contains(self, address: IpAddr) -> bool {
         IpNet::new(self.address, self.length).is_ok_and(|range| range.contains(&address))
     }
 
     /// Returns the first address of the range that a host can have.
-    pub(super) fn first_host(self) -> Option<IpAddr> {
+    pub(crate) fn first_host(self) -> Option<IpAddr> {
         IpNet::new(self.address, self.length).ok()?.hosts().next()
     }
 }
@@ -56,7 +56,7 @@ impl fmt::Display for Prefix {
 
 /// How packets to a range are routed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum RouteAction {
+pub(crate) enum RouteAction {
     /// Dropped silently.
     Blocked,
     /// Routed as without the helper.
@@ -64,7 +64,7 @@ pub(super) enum RouteAction {
 }
 
 /// Returns one route per range. Exceptions take precedence over blocked ranges.
-pub(super) fn routes(blocked: &[Prefix], block_all: bool, except: &[Prefix]) -> BTreeSet<(Prefix, RouteAction)> {
+pub(crate) fn routes(blocked: &[Prefix], block_all: bool, except: &[Prefix]) -> BTreeSet<(Prefix, RouteAction)> {
     let mut routes: BTreeSet<(Prefix, RouteAction)> =
         except.iter().map(|prefix| (*prefix, RouteAction::Unchanged)).collect();
     let all = [Prefix::all_addresses(false), Prefix::all_addresses(true)];

@@ -16,7 +16,7 @@ use super::{dns, effect::exchange_all};
 const MAX_BYTES: u64 = 65_536;
 
 /// Returns the DNS servers in a `resolv.conf` file.
-pub(super) fn parse_servers(text: &str) -> Vec<IpAddr> {
+pub(crate) fn parse_servers(text: &str) -> Vec<IpAddr> {
     let mut servers = Vec::new();
     for line in text.lines() {
         let mut fields = line.split_whitespace();
@@ -51,7 +51,7 @@ fn read_file(root: &Path, path: &str) -> io::Result<String> {
 
 /// Settings with which a container resolves names.
 #[derive(Debug, Default)]
-pub(super) struct Resolver {
+pub(crate) struct Resolver {
     /// Content of `/etc/resolv.conf`.
     settings: String,
     /// Content of `/etc/hosts`.
@@ -59,13 +59,13 @@ pub(super) struct Resolver {
 }
 
 impl Resolver {
-    pub(super) fn read(proc: &Path, pid: u32) -> Self {
+    pub(crate) fn read(proc: &Path, pid: u32) -> Self {
         let read = |path| read_file(&proc.join(pid.to_string()).join("root"), path).unwrap_or_default();
         Self { settings: read("etc/resolv.conf"), hosts: read("etc/hosts") }
     }
 
     /// Returns the addresses of a name, from the network of this thread.
-    pub(super) async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>> {
+    pub(crate) async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>> {
         let lines = self.hosts.lines().map(|line| line.split('#').next().unwrap_or_default().split_whitespace());
         let listed: Vec<IpAddr> =
             lines.filter_map(|mut words| words.next()?.parse().ok().filter(|_| words.any(|it| it == name))).collect();
@@ -110,7 +110,7 @@ impl Resolver {
 /// # Errors
 ///
 /// Returns an error if the `/etc/resolv.conf` of the process can't be read or contains no server.
-pub(super) fn read_servers(proc: &Path, pid: u32) -> io::Result<Vec<IpAddr>> {
+pub(crate) fn read_servers(proc: &Path, pid: u32) -> io::Result<Vec<IpAddr>> {
     let text = read_file(&proc.join(pid.to_string()).join("root"), "etc/resolv.conf")?;
     let servers = parse_servers(&text);
     if servers.is_empty() {

@@ -11,10 +11,10 @@ use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::{
-    ExitStatus, HelperMode, NodeHelper,
-    action::{ActionState, NodeTask},
-    leave_message, report_figures,
+    HelperMode, NodeHelper,
+    actions::{ActionState, NodeTask},
 };
+use crate::{ExitStatus, leave_message, report_figures};
 
 /// Interval of checks whether the fault has ended. A short interval limits the error if the clock is changed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,7 +33,7 @@ fn print_json(value: &serde_json::Value) {
     println!("{value}");
 }
 
-pub(super) async fn run(helper: &NodeHelper) -> ExitStatus {
+pub(crate) async fn run(helper: &NodeHelper) -> ExitStatus {
     let NodeHelper { act: mode, pod, container, key, action, .. } = helper;
     let duration = helper.duration_ms.map(|milliseconds| Duration::from_millis(milliseconds) + START_TIME);
     let planned = duration.and_then(|it| Utc::now().checked_add_signed(TimeDelta::from_std(it).ok()?));

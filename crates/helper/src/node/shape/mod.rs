@@ -16,7 +16,10 @@ use std::{
 use chrono::{DateTime, Utc};
 use clap::Args;
 
-use crate::{Prefix, background::Background, partition::table_id, resolv::Resolver};
+use crate::{
+    Prefix,
+    node::{background::Background, partition::table_id, resolv::Resolver},
+};
 use link::Link;
 use queue::Queue;
 use soak_api::status::injection::FaultFigures;

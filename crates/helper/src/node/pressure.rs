@@ -14,7 +14,7 @@ use chrono::{DateTime, Utc};
 use clap::Args;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use crate::{
+use crate::node::{
     background::Background,
     process_scope::{parent_process, process_state},
     signals::has_ended,
