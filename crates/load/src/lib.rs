@@ -4,9 +4,7 @@
 //! built-in one in `built_in`, and k6 and Locust in `script`. All of them report to the same `Recorder`, so their results have one format.
 //! Everything runs on one thread.
 //!
-//! This crate may use `soak-analysis`, but no client of a cluster.
-
-pub mod config;
+//! This crate may use `soak-load-config` and `soak-analysis`, but no client of a cluster.
 
 mod built_in;
 mod recorder;
@@ -17,13 +15,11 @@ use std::{fs, io::Write, path::Path, process::ExitCode};
 
 use tokio::runtime::{Builder, LocalOptions};
 
-use config::{Config, Generator};
 use recorder::Recorder;
 use script::environment;
 use soak_analysis::load::{End, Tick};
+use soak_load_config::{Config, Generator};
 use stop::Stop;
-
-pub use built_in::{RequestError, check_request};
 
 /// Runs a worker with the configuration in a file. The exit code is 0 unless the load can't be sent.
 pub fn main(config: &Path) -> ExitCode {

@@ -7,7 +7,8 @@ use tokio::{
     time::{Interval, interval},
 };
 
-use crate::{config::Config, recorder::milliseconds_since_1970};
+use crate::recorder::milliseconds_since_1970;
+use soak_load_config::Config;
 
 /// Interval in which the deadline is read.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

@@ -4,7 +4,7 @@ use soak_api::spec::{
     connection::RequestHeader,
     load::{Encoding, LoadSpec},
 };
-use soak_load::config::{Protocol, Request, Text, Variable};
+use soak_load_config::{Protocol, Request, Text, Variable};
 use soak_plan::{Plan, PlanError};
 
 /// Returns the first request that a worker would refuse. Strings with expressions are only known during the run.
@@ -13,7 +13,7 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
         // Only the kind of a value matters, and a number fits everywhere.
         let variables = common.variables.iter().map(|it| (it.name.clone(), Variable::Counter(1))).collect();
         for (index, (protocol, request)) in known_parts(&load.spec).into_iter().enumerate() {
-            soak_load::check_request(&request, &variables, &protocol).map_err(|error| {
+            soak_load_config::check_request(&request, &variables, &protocol).map_err(|error| {
                 let generator = load.spec.generator();
                 PlanError::new(format!("{}.{generator}.requests[{index}].{}", load.field, error.field), error.problem)
             })?;

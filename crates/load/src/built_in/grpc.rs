@@ -1,14 +1,12 @@
 //! Unary calls of gRPC. They use the connections of HTTP/2, so they reach all pods and are sent again by the same rules.
 
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use std::{fs, path::PathBuf};
 
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http::StatusCode;
 use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
-use memchr::memmem::Finder;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MethodDescriptor};
-use serde::de::IgnoredAny;
 use tokio::sync::OnceCell;
 use tonic::{Code, Status};
 use tonic_health::pb::{FILE_DESCRIPTOR_SET, HealthCheckResponse, health_check_response::ServingStatus};
@@ -16,18 +14,12 @@ use tonic_health::pb::{FILE_DESCRIPTOR_SET, HealthCheckResponse, health_check_re
 use super::{
     connection::failure_from,
     exchange::{Client, Success},
-    head::Head,
     http::unexpected_status,
-    origin::Origin,
     reflection,
-    request::RequestError,
-    template::Template,
 };
-use crate::{
-    config::{Request, Variable},
-    recorder::Failure,
-};
+use crate::recorder::Failure;
 use soak_analysis::load::cause;
+use soak_load_config::{GrpcRequest, Protocol};
 
 const HEALTH_SERVICE: &str = "grpc.health.v1.Health";
 /// Length of the flag and the length before each message.
@@ -35,14 +27,9 @@ const PREFIX_BYTES: usize = 5;
 /// Maximum size of a response that is decoded. Most clients have the same limit.
 const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
-/// Parsed call.
+/// Call that can be sent.
 pub(super) struct Call {
-    pub head: Head,
-    service: String,
-    method: String,
-    body: Template,
-    expected_status: Vec<u16>,
-    body_contains: Option<Finder<'static>>,
+    pub request: GrpcRequest,
     descriptor_set: Option<PathBuf>,
     description: OnceCell<Description>,
 }
@@ -61,42 +48,18 @@ pub(super) struct Reply {
 }
 
 impl Call {
-    pub fn parse(
-        request: &Request,
-        origin: &Origin,
-        variables: &BTreeMap<String, Variable>,
-        descriptor_set: Option<PathBuf>,
-    ) -> Result<Self, RequestError> {
-        let is_name =
-            |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._".contains(c));
-        let name = request.method.trim_start_matches('/');
-        let (service, method) = (name.split_once('/').or_else(|| name.rsplit_once('.')))
-            .filter(|(service, method)| is_name(service) && is_name(method))
-            .ok_or_else(|| RequestError::new("method", "must be PACKAGE.SERVICE/METHOD, such as shop.Orders/Get"))?;
-        let json = if request.body.trim().is_empty() { "{}" } else { &request.body };
-        let body = Template::parse(json, variables).map_err(|problem| RequestError::new("body", problem))?;
-        serde_json::from_str::<IgnoredAny>(&body.render(0, 0, false))
-            .map_err(|error| RequestError::new("body", format!("must be JSON: {error}")))?;
-        let headers = [(header::CONTENT_TYPE, "application/grpc"), (header::TE, "trailers")];
-        let headers = HeaderMap::from_iter(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
-        let head = Head::new(Method::POST, headers, true);
-        Ok(Self {
-            head: head.with_target(origin, &format!("/{service}/{method}"), request, variables)?,
-            service: service.into(),
-            method: method.into(),
-            body,
-            expected_status: Some(request.expected_status.clone()).filter(|it| !it.is_empty()).unwrap_or(vec![0]),
-            body_contains: request.body_contains.as_ref().map(|text| Finder::new(text).into_owned()),
-            descriptor_set,
-            description: OnceCell::new(),
-        })
+    pub fn new(request: GrpcRequest, protocol: &Protocol) -> Self {
+        let descriptor_set =
+            if let Protocol::Grpc { descriptor_set } = protocol { descriptor_set.clone() } else { None };
+        Self { request, descriptor_set, description: OnceCell::new() }
     }
 
     /// Returns the description of the method. After a failure, the next call tries again.
     pub async fn describe(&self, client: &Client) -> Result<&Description, Failure> {
         let describe = || async {
             let method = self.find_method(&self.read_descriptors(client).await?).map_err(invalid)?;
-            let constant = self.body.is_constant().then(|| encode(&method, &self.body.render(0, 0, false)));
+            let constant =
+                self.request.body.is_constant().then(|| encode(&method, &self.request.body.render(0, 0, false)));
             Ok(Description { constant: constant.transpose()?, method })
         };
         self.description.get_or_try_init(describe).await
@@ -104,11 +67,11 @@ impl Call {
 
     async fn read_descriptors(&self, client: &Client) -> Result<DescriptorPool, Failure> {
         let bytes = match &self.descriptor_set {
-            _ if self.service == HEALTH_SERVICE => FILE_DESCRIPTOR_SET.to_vec(),
+            _ if self.request.service == HEALTH_SERVICE => FILE_DESCRIPTOR_SET.to_vec(),
             Some(file) => {
                 fs::read(file).map_err(|_| invalid("descriptorSetFrom: the object or its key doesn't exist"))?
             }
-            None => return Box::pin(reflection::describe(client, &self.head, &self.service)).await,
+            None => return Box::pin(reflection::describe(client, &self.request.head, &self.request.service)).await,
         };
         // This pool has the well-known types.
         let mut pool = DescriptorPool::global();
@@ -121,14 +84,14 @@ impl Call {
     fn find_method(&self, pool: &DescriptorPool) -> Result<MethodDescriptor, String> {
         let missing =
             |name: &str, known: Vec<String>| format!("method: found no {name} (available: {})", known.join(", "));
-        let service = pool.get_service_by_name(&self.service);
-        let service =
-            service.ok_or_else(|| missing(&self.service, pool.services().map(|it| it.full_name().into()).collect()))?;
-        let method = service.methods().find(|method| method.name() == self.method);
-        let method =
-            method.ok_or_else(|| missing(&self.method, service.methods().map(|it| it.name().into()).collect()))?;
+        let service = pool.get_service_by_name(&self.request.service);
+        let service = service
+            .ok_or_else(|| missing(&self.request.service, pool.services().map(|it| it.full_name().into()).collect()))?;
+        let method = service.methods().find(|method| method.name() == self.request.method);
+        let method = method
+            .ok_or_else(|| missing(&self.request.method, service.methods().map(|it| it.name().into()).collect()))?;
         if method.is_client_streaming() || method.is_server_streaming() {
-            return Err(format!("method: must be unary, but {} has a stream; use k6", self.method));
+            return Err(format!("method: must be unary, but {} has a stream; use k6", self.request.method));
         }
         Ok(method)
     }
@@ -136,10 +99,11 @@ impl Call {
     /// Sends the call with a number. `seed` determines its random values.
     pub async fn send(&self, client: &Client, number: u64, seed: u64) -> Result<Success, Failure> {
         let Description { method, constant } = self.describe(client).await?;
-        let body = constant.clone().map_or_else(|| encode(method, &self.body.render(number, seed, false)), Ok)?;
-        let reply = exchange(client, || self.head.build(number, seed, body.clone())).await?;
+        let body =
+            constant.clone().map_or_else(|| encode(method, &self.request.body.render(number, seed, false)), Ok)?;
+        let reply = exchange(client, || self.request.head.build(number, seed, body.clone())).await?;
         match reply.status.code() {
-            code if !self.expected_status.contains(&(code as u16)) => {
+            code if !self.request.expected_status.contains(&(code as u16)) => {
                 if code == Code::Unauthenticated {
                     client.report_rejection();
                 }
@@ -156,13 +120,13 @@ impl Call {
             return Err("the response has no message".into());
         }
         let malformed = |error| format!("the response is malformed: {error}");
-        if self.service == HEALTH_SERVICE && self.method == "Check" {
+        if self.request.service == HEALTH_SERVICE && self.request.method == "Check" {
             let status = HealthCheckResponse::decode(reply.message()?).map_err(malformed)?.status();
             if status != ServingStatus::Serving {
                 return Err(format!("the health of the server is {}", status.as_str_name()));
             }
         }
-        if let Some(text) = &self.body_contains {
+        if let Some(text) = &self.request.body_contains {
             let message = DynamicMessage::decode(method.output(), reply.message()?).map_err(malformed)?;
             let json =
                 serde_json::to_vec(&message).map_err(|error| format!("the response has no JSON form: {error}"))?;

@@ -1,71 +1,32 @@
 //! Requests of HTTP, and the judgment of their responses.
 
-use std::{cell::Cell, collections::BTreeMap, io::Write};
+use std::{cell::Cell, io::Write};
 
 use flate2::write::{MultiGzDecoder, ZlibDecoder};
-use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
+use http::{Response, StatusCode, header};
 use http_body_util::BodyExt;
-use hyper::body::{Bytes, Incoming};
+use hyper::body::Incoming;
 use memchr::memmem::Finder;
 
 use super::{
     connection::failure_from,
     exchange::{Client, Success},
-    head::Head,
-    origin::Origin,
-    request::RequestError,
     search::Search,
-    template::{Part, Template},
 };
-use crate::{
-    config::{Request, Variable},
-    recorder::Failure,
-};
+use crate::recorder::Failure;
 use soak_analysis::load::cause;
+use soak_load_config::HttpRequest;
 
-/// Parsed request.
-pub(super) struct Call {
-    pub head: Head,
-    body: Part<Bytes>,
-    expected_status: Vec<u16>,
-    body_contains: Option<Finder<'static>>,
-}
+/// Request that can be sent.
+pub(super) struct Call(pub HttpRequest);
 
 impl Call {
-    pub fn parse(
-        request: &Request,
-        variables: &BTreeMap<String, Variable>,
-        is_http2: bool,
-    ) -> Result<(Origin, Self), RequestError> {
-        let Request { method, url, body, expected_status, body_contains, .. } = request;
-        let (origin, path) = Origin::parse(url).map_err(|problem| RequestError::new("url", problem))?;
-        let mut headers = HeaderMap::new();
-        if body.trim_start().starts_with(['{', '[']) {
-            headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        }
-        // Some servers answer 411 without it.
-        if body.is_empty() && ["POST", "PUT", "PATCH"].contains(&method.as_str()) {
-            headers.insert(header::CONTENT_LENGTH, HeaderValue::from_static("0"));
-        }
-        let method =
-            method.parse().map_err(|_| RequestError::new("method", "must be an HTTP method such as GET or POST"))?;
-        let head = Head::new(method, headers, is_http2).with_target(&origin, &path, request, variables)?;
-        let template = Template::parse(body, variables).map_err(|problem| RequestError::new("body", problem))?;
-        let call = Self {
-            head,
-            body: if template.is_constant() { Part::Constant(body.clone().into()) } else { Part::Varying(template) },
-            expected_status: expected_status.clone(),
-            body_contains: body_contains.as_ref().map(|text| Finder::new(text).into_owned()),
-        };
-        Ok((origin, call))
-    }
-
     /// Sends the request with a number. `seed` determines its random values.
     pub async fn send(&self, client: &Client, number: u64, seed: u64) -> Result<Success, Failure> {
-        let body = self.body.render(number, seed);
-        let (lease, response) = client.send(|| self.head.build(number, seed, body.clone())).await?;
+        let body = self.0.body.render(number, seed);
+        let (lease, response) = client.send(|| self.0.head.build(number, seed, body.clone())).await?;
         let status = response.status();
-        let problem = read_body(response, self.body_contains.as_ref()).await.map_err(|error| failure_from(&error))?;
+        let problem = read_body(response, self.0.body_contains.as_ref()).await.map_err(|error| failure_from(&error))?;
         client.server.release(lease);
         match problem {
             _ if !self.expects(status) => {
@@ -81,12 +42,12 @@ impl Call {
     }
 
     fn is_unlisted_redirect(&self, status: StatusCode) -> bool {
-        self.expected_status.is_empty() && status.is_redirection() && status != StatusCode::NOT_MODIFIED
+        self.0.expected_status.is_empty() && status.is_redirection() && status != StatusCode::NOT_MODIFIED
     }
 
     fn expects(&self, status: StatusCode) -> bool {
         let status = status.as_u16();
-        if self.expected_status.is_empty() { status < 400 } else { self.expected_status.contains(&status) }
+        if self.0.expected_status.is_empty() { status < 400 } else { self.0.expected_status.contains(&status) }
     }
 }
 

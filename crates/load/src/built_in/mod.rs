@@ -8,10 +8,8 @@
 mod connection;
 mod exchange;
 mod grpc;
-mod head;
 mod http;
 mod nat;
-mod origin;
 mod pool;
 mod reflection;
 mod reload;
@@ -21,7 +19,6 @@ mod schedule;
 mod search;
 mod server;
 mod tcp;
-mod template;
 mod tls;
 mod token;
 
@@ -36,7 +33,6 @@ use std::{
 use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::{
-    config::{Auth, BuiltIn, Config},
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
@@ -46,9 +42,8 @@ use request::{Call, Mix, Prepared};
 use schedule::Schedule;
 use server::Server;
 use soak_analysis::load::End;
+use soak_load_config::{Auth, BuiltIn, Config};
 use token::Token;
-
-pub use request::{RequestError, check_request};
 
 /// Time by which the timer can wake the generator late. It doesn't count as latency, because it says nothing about the server.
 const TIMER_SLACK: Duration = Duration::from_millis(2);

@@ -55,9 +55,9 @@ mod tests {
             let mut attempt = Attempt::start(Some(&recorder), [address.parse().unwrap()].into_iter());
             attempt.started_at -= Duration::from_secs(seconds);
             if has_succeeded {
-                attempt.succeed()
+                attempt.succeed();
             } else {
-                drop(attempt)
+                drop(attempt);
             }
             recorder.update(|tick| assert_eq!(!tick.warnings.is_empty(), warns, "{address} {seconds}"));
         }

@@ -19,11 +19,9 @@ use super::{
     request::Prepared,
     server::Server,
 };
-use crate::{
-    config::BuiltIn,
-    recorder::{Failure, Recorder},
-};
+use crate::recorder::{Failure, Recorder};
 use soak_analysis::load::cause;
+use soak_load_config::BuiltIn;
 
 /// Maximum number of requests that wait for a task. Further ones are dropped.
 const MAX_WAITING: usize = 100_000;

@@ -14,9 +14,9 @@ use tonic_reflection::pb::v1::{
 use super::{
     exchange::Client,
     grpc::{self, invalid},
-    head::Head,
 };
 use crate::recorder::Failure;
+use soak_load_config::Head;
 
 /// Methods of both versions of the protocol, which have the same messages.
 const PATHS: [&str; 2] = [

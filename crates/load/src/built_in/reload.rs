@@ -5,7 +5,7 @@ use std::{convert::Infallible, fs, time::Duration};
 use tokio::time::sleep;
 
 use super::Target;
-use crate::config::BuiltIn;
+use soak_load_config::BuiltIn;
 
 /// Time between two reads of the files.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -1,19 +1,13 @@
 //! Requests of the built-in generator: which one is next, and what it contains.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::time::Instant;
 
 use super::{
     exchange::{Client, Success},
-    grpc,
-    head::Head,
-    http,
-    origin::Origin,
-    tcp,
+    grpc, http, tcp,
 };
-use crate::{
-    config::{BuiltIn, Protocol, Request, Text, Variable},
-    recorder::Failure,
-};
+use crate::recorder::Failure;
+use soak_load_config::{BuiltIn, Head, Origin, Parsed, Request, RequestError};
 
 /// Order of the requests by smooth weighted round-robin, so that even a short load has the requested mix.
 pub(super) struct Mix {
@@ -39,26 +33,6 @@ impl Mix {
     }
 }
 
-/// Invalid field of a request.
-#[derive(Debug, thiserror::Error)]
-#[error("{field}: {problem}")]
-pub struct RequestError {
-    pub field: &'static str,
-    pub problem: String,
-}
-
-impl RequestError {
-    pub(super) fn new(field: &'static str, problem: impl Into<String>) -> Self {
-        Self { field, problem: problem.into() }
-    }
-}
-
-impl From<RequestError> for String {
-    fn from(error: RequestError) -> Self {
-        error.to_string()
-    }
-}
-
 /// Request in its protocol.
 pub(super) enum Call {
     Http(http::Call),
@@ -75,35 +49,21 @@ pub(super) struct Prepared {
 
 impl Prepared {
     pub fn new(request: &Request, load: &BuiltIn) -> Result<Self, String> {
-        let prepared = Self::parse(request, &load.variables, &load.protocol, load.tls.is_some())?;
+        let (origin, parsed) = Parsed::new(request, &load.variables, &load.protocol, load.tls.is_some())?;
+        let call = match parsed {
+            Parsed::Http(parsed) => Call::Http(http::Call(parsed)),
+            Parsed::Grpc(parsed) => Call::Grpc(grpc::Call::new(parsed, &load.protocol)),
+            Parsed::Tcp(parsed) => Call::Tcp(tcp::Call(parsed)),
+        };
+        let prepared = Self { name: request.name.clone(), origin, call };
         prepared.read_headers(request, load)?;
         Ok(prepared)
     }
 
-    /// Parses a request without its headers.
-    fn parse(
-        request: &Request,
-        variables: &BTreeMap<String, Variable>,
-        protocol: &Protocol,
-        has_tls: bool,
-    ) -> Result<Self, RequestError> {
-        let address = || Origin::from_address(&request.url, has_tls).map_err(|it| RequestError::new("address", it));
-        let (origin, call) = match protocol {
-            Protocol::Http1 | Protocol::Http2 => {
-                let (origin, call) = http::Call::parse(request, variables, protocol.is_http2())?;
-                (origin, Call::Http(call))
-            }
-            Protocol::Grpc { descriptor_set } => {
-                (address()?, Call::Grpc(grpc::Call::parse(request, &address()?, variables, descriptor_set.clone())?))
-            }
-            Protocol::Tcp { is_hex } => (address()?, Call::Tcp(tcp::Call::parse(request, variables, *is_hex)?)),
-        };
-        Ok(Self { name: request.name.clone(), origin, call })
-    }
-
     const fn head(&self) -> Option<&Head> {
         match &self.call {
-            Call::Http(http::Call { head, .. }) | Call::Grpc(grpc::Call { head, .. }) => Some(head),
+            Call::Http(http::Call(request)) => Some(&request.head),
+            Call::Grpc(call) => Some(&call.request.head),
             Call::Tcp(_) => None,
         }
     }
@@ -125,25 +85,6 @@ impl Prepared {
     }
 }
 
-/// Checks a request before a worker gets it.
-///
-/// # Errors
-///
-/// Returns the first invalid field.
-pub fn check_request(
-    request: &Request,
-    variables: &BTreeMap<String, Variable>,
-    protocol: &Protocol,
-) -> Result<(), RequestError> {
-    let known = |(name, value): &(String, Text)| match value {
-        Text::Value(_) => (name.clone(), value.clone()),
-        Text::Mounted { .. } => (name.clone(), Text::Value("value".into())),
-    };
-    let request = Request { headers: request.headers.iter().map(known).collect(), ..request.clone() };
-    let prepared = Prepared::parse(&request, variables, protocol, false)?;
-    prepared.head().map_or(Ok(()), |head| head.read_headers(&request.headers, None))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -154,21 +95,5 @@ mod tests {
         let order: Vec<usize> = (0..1_000).map(|_| mix.next()).collect();
         assert_eq!(order[..3], [0, 1, 2]);
         assert_eq!([0, 1, 2].map(|index| order.iter().filter(|it| **it == index).count()), [900, 90, 10]);
-    }
-
-    #[test]
-    fn invalid_url_error_names_cure() {
-        let variables = [("n".to_owned(), Variable::Counter(0))].into();
-        for (url, expected) in [
-            ("shop/orders", "must start with http:// or https://"),
-            ("http://shop:http/", "port"),
-            ("http://shop/a b", "%20"),
-            ("http://shop-$(n)/", "host"),
-            ("http://user:password@shop/", "auth"),
-        ] {
-            let request = Request { url: url.into(), method: "GET".into(), ..Request::default() };
-            let error = check_request(&request, &variables, &Protocol::Http1).unwrap_err().to_string();
-            assert!(error.starts_with("url: ") && error.contains(expected), "{url}: {error}");
-        }
     }
 }

@@ -17,14 +17,11 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use super::{
     connection::{Connection, failure_from},
     nat::Attempt,
-    origin::Origin,
     resolver::Resolver,
     tls,
 };
-use crate::{
-    config::{BuiltIn, DEFAULT_CONNECTION_LIFETIME, Protocol},
-    recorder::{Failure, Recorder},
-};
+use crate::recorder::{Failure, Recorder};
+use soak_load_config::{BuiltIn, DEFAULT_CONNECTION_LIFETIME, Origin, Protocol};
 
 /// Time between two replacements by all workers together. In 30 s, the share of one of three pods then varies by about 2 points.
 const REPLACEMENT_INTERVAL: Duration = Duration::from_millis(30);

@@ -2,9 +2,8 @@
 //!
 //! The end of a reply is unknown. On a shared connection, its rest could be taken for the next reply, so each request has its own.
 
-use std::{cell::Cell, collections::BTreeMap, io::Write, time::Instant};
+use std::{cell::Cell, io::Write, time::Instant};
 
-use hyper::body::Bytes;
 use memchr::memmem::Finder;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -14,52 +13,23 @@ use tokio::{
 use super::{
     connection::failure_from,
     exchange::Success,
-    request::RequestError,
     search::Search,
     server::{Server, Stream},
-    template::{Part, Template},
 };
-use crate::{
-    config::{Request, Variable},
-    recorder::Failure,
-};
+use crate::recorder::Failure;
 use soak_analysis::load::cause;
+use soak_load_config::TcpRequest;
 
 /// Number of bytes of a wrong reply that its failure quotes.
 const QUOTED_BYTES: usize = 80;
 
-/// Parsed request.
-pub(super) struct Call {
-    send: Part<Bytes>,
-    expect: Option<Finder<'static>>,
-}
+/// Request that can be sent.
+pub(super) struct Call(pub TcpRequest);
 
 impl Call {
-    pub fn parse(
-        request: &Request,
-        variables: &BTreeMap<String, Variable>,
-        is_hex: bool,
-    ) -> Result<Self, RequestError> {
-        let decode = |field, text: &str| {
-            let problem = "must have two hexadecimal digits for each byte";
-            if is_hex { decode_hex(text).ok_or_else(|| RequestError::new(field, problem)) } else { Ok(text.into()) }
-        };
-        // The server would wait for the end of the line until the timeout.
-        if request.body.ends_with(r"\n") {
-            return Err(RequestError::new("send", r"must be in double quotes, so that \n is a line break"));
-        }
-        let template = Template::parse(&request.body, variables).map_err(|it| RequestError::new("send", it))?;
-        let constant: Vec<u8> = decode("send", &request.body)?;
-        let expect = request.body_contains.as_deref().map(|text| decode("expect", text)).transpose()?;
-        Ok(Self {
-            send: if template.is_constant() { Part::Constant(constant.into()) } else { Part::Varying(template) },
-            expect: expect.map(|bytes| Finder::new(&bytes).into_owned()),
-        })
-    }
-
     /// Sends the request with a number. `seed` determines its random values.
     pub async fn send(&self, server: &Server, number: u64, seed: u64, deadline: Instant) -> Result<Success, Failure> {
-        let bytes = self.send.render(number, seed);
+        let bytes = self.0.send.render(number, seed);
         match server.open_stream().await? {
             Stream::Plain(stream) => self.exchange(stream, &bytes, deadline).await,
             Stream::Tls(stream) => self.exchange(stream, &bytes, deadline).await,
@@ -73,7 +43,7 @@ impl Call {
         deadline: Instant,
     ) -> Result<Success, Failure> {
         stream.write_all(bytes).await.and(stream.flush().await).map_err(|error| failure_from(&error))?;
-        if let Some(expected) = &self.expect {
+        if let Some(expected) = &self.0.expect {
             read_until(&mut stream, expected, deadline).await?;
         }
         // The reply is complete, whatever happens to the connection.
@@ -102,11 +72,4 @@ async fn read_until(
     }
     let message = format!("the reply lacks the bytes in expect, and starts with \"{}\"", start.escape_ascii());
     Err(Failure::new(cause::UNEXPECTED_RESPONSE, message))
-}
-
-fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |c: char| u8::try_from(c.to_digit(16)?).ok();
-    let digits: Vec<u8> = text.chars().filter(|c| !c.is_whitespace()).map(digit).collect::<Option<_>>()?;
-    let (pairs, []) = digits.as_chunks() else { return None };
-    Some(pairs.iter().map(|[high, low]| high << 4 | low).collect())
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 
-use crate::config::{BuiltIn, Protocol, Text, Tls};
+use soak_load_config::{BuiltIn, Protocol, Text, Tls};
 
 /// Returns the connector for a host, and the name that its certificate must have.
 pub(super) fn connector(load: &BuiltIn, host: &str) -> Result<(TlsConnector, ServerName<'static>), String> {

@@ -15,12 +15,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{head::basic, origin::Origin, reload::Values, server::Server, template::escape};
-use crate::{
-    config::{BuiltIn, OAuth2, Protocol, Tls},
-    recorder::Failure,
-};
+use super::{reload::Values, server::Server};
+use crate::recorder::Failure;
 use soak_analysis::load::cause;
+use soak_load_config::{BuiltIn, OAuth2, Origin, Protocol, Tls, basic, escape};
 
 /// Maximum time to get a token.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -9,7 +9,7 @@ use std::{
 
 use rustix::fs::{Access, access};
 
-use crate::config::Script;
+use soak_load_config::Script;
 
 /// Returns the owner of the script or of a directory above it, if the worker has no access to it. Root is no candidate.
 pub(crate) fn find_owner(script: &Script) -> Option<NonZeroU32> {

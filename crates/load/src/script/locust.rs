@@ -6,12 +6,10 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
 use super::{LogLine, Samples, Tool, names::request_name};
-use crate::{
-    config::{self, Config},
-    recorder::Failure,
-    stop::elapsed_before,
-};
+use crate::{recorder::Failure, stop::elapsed_before};
 use soak_analysis::load::{Warning, cause, with_method};
+use soak_load_config as config;
+use soak_load_config::Config;
 
 const PLUGIN: &str = include_str!("soak_plugin.py");
 

@@ -28,13 +28,13 @@ use tokio::{
 };
 
 use crate::{
-    config::Config,
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
 use log::{Explanation, Log, LogLine};
 use samples::Samples;
 use soak_analysis::load::{End, Warning};
+use soak_load_config::Config;
 
 pub(crate) use k6::K6;
 pub(crate) use locust::Locust;

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 use super::{Nginx, Options, worker};
 use crate::results::{Results, percentile};
-use soak_load::config::{Generator, K6, Script};
+use soak_load_config::{Generator, K6, Script};
 
 /// Measures the error of percentiles, and the latency during a stall. Returns whether the counts are those of the server.
 pub fn measure(options: &Options, server: &Nginx, results: &mut Results) -> Result<bool> {

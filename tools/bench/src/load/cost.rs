@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::{Nginx, Options, worker};
 use crate::results::{Results, number};
-use soak_load::config::{BuiltIn, Generator};
+use soak_load_config::{BuiltIn, Generator};
 
 const SECONDS: u64 = 10;
 

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::Options;
 use soak_analysis::load::{Tally, Tick};
-use soak_load::config::{BuiltIn, Config, Generator};
+use soak_load_config::{BuiltIn, Config, Generator};
 
 /// Results of a worker.
 #[derive(Default)]

@@ -10,7 +10,7 @@ use soak_api::spec::{
     connection::{self, RequestHeader, ValueSource},
     load::{self, Encoding, GrpcLoad, HttpLoad, LoadAuth, LoadSpec, TcpLoad},
 };
-use soak_load::config::{
+use soak_load_config::{
     Auth, BuiltIn, DEFAULT_CONNECTION_LIFETIME, Generator, K6, Locust, OAuth2, Protocol, Request, Script, Text, Tls,
     Variable,
 };
@@ -76,7 +76,7 @@ impl Inputs {
         };
         let variables = common.variables.iter().map(|it| (it.name.clone(), variable(it))).collect();
         for (index, request) in requests.iter().enumerate() {
-            soak_load::check_request(request, &variables, &protocol)
+            soak_load_config::check_request(request, &variables, &protocol)
                 .map_err(|problem| format!("{}.requests[{index}].{problem}", spec.generator()))?;
         }
         Ok(BuiltIn {

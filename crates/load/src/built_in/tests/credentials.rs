@@ -3,7 +3,7 @@
 use std::{fs, io::Read};
 
 use super::*;
-use crate::config::{Auth, OAuth2};
+use soak_load_config::{Auth, OAuth2};
 
 fn tokens(log: &Log) -> Vec<String> {
     let token =

@@ -10,7 +10,7 @@ use tonic::body::Body;
 use tonic_health::{ServingStatus, server::health_reporter};
 
 use super::*;
-use crate::config::{Request, Variable};
+use soak_load_config::{Request, Variable};
 
 const HEALTH: &str = "grpc.health.v1.Health/Check";
 const SHOP: &str = "shop.Health/Check";

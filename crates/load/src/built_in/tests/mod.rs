@@ -17,8 +17,8 @@ use std::{
 
 use flate2::{Compression, write::GzEncoder};
 
-use crate::config::{BuiltIn, Config, Generator, Protocol, Text};
 use soak_analysis::load::{Tally, cause};
+use soak_load_config::{BuiltIn, Config, Generator, Protocol, Text};
 
 const OK: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
 

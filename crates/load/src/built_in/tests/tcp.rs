@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use super::*;
-use crate::config::Request;
+use soak_load_config::Request;
 
 /// Sends five requests to a server.
 fn exchange(handle: fn(TcpStream), bytes: &str, expect: Option<&str>, is_hex: bool) -> Sent {

@@ -9,13 +9,12 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::{Explanation, LogLine, Samples, Tool, failed_to_start, names::request_name};
-use crate::{
-    config::{self, Config, Script},
-    recorder::Recorder,
-};
+use crate::recorder::Recorder;
 use options::{Archive, Arguments};
 use output::{Data, Line, NEEDED_TAGS, Selector, find_failure};
 use soak_analysis::load::Warning;
+use soak_load_config as config;
+use soak_load_config::{Config, Script};
 
 /// Metrics that have one sample for each request or connection, with its duration.
 const REQUEST_METRICS: [&str; 3] = ["http_req_duration", "grpc_req_duration", "ws_connecting"];

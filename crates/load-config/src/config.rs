@@ -75,7 +75,7 @@ pub enum Generator {
 }
 
 impl Generator {
-    pub(crate) const fn script(&self) -> Option<&Script> {
+    pub const fn script(&self) -> Option<&Script> {
         match self {
             Self::BuiltIn(_) => None,
             Self::K6(K6 { script, .. }) | Self::Locust(Locust { script, .. }) => Some(script),
@@ -97,7 +97,7 @@ pub enum Text {
 
 impl Text {
     /// Returns the string. Secrets that were created from a file often end in a line break, which is not part of it.
-    pub(crate) fn read(&self) -> Result<String, String> {
+    pub fn read(&self) -> Result<String, String> {
         match self {
             Self::Value(value) => Ok(value.clone()),
             Self::Mounted { variable, file } => match fs::read_to_string(file).or_else(|_| env::var(variable)) {
@@ -167,7 +167,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    pub(crate) const fn is_http2(&self) -> bool {
+    pub const fn is_http2(&self) -> bool {
         matches!(self, Self::Http2 | Self::Grpc { .. })
     }
 }

@@ -5,7 +5,7 @@ use std::{
     fmt::{Display, Write},
 };
 
-use hyper::body::Bytes;
+use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::config::Variable;
@@ -14,7 +14,7 @@ use crate::config::Variable;
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Returns a string in the form that it has in a URL or a form.
-pub(super) fn escape(text: &str) -> impl Display {
+pub fn escape(text: &str) -> impl Display {
     utf8_percent_encode(text, RESERVED)
 }
 
@@ -25,7 +25,7 @@ enum Piece {
 }
 
 /// Part of a request that can contain variables.
-pub(super) enum Part<T> {
+pub enum Part<T> {
     Constant(T),
     Varying(Template),
 }
@@ -41,7 +41,7 @@ impl Part<Bytes> {
 }
 
 /// String with variables.
-pub(super) struct Template(Vec<Piece>);
+pub struct Template(Vec<Piece>);
 
 impl Template {
     /// Parses a string. Without any variables, `$(` has no special meaning.
@@ -121,7 +121,9 @@ mod tests {
     #[test]
     fn variable_has_one_value_in_each_request() {
         let [first, again, second] = [1, 1, 2].map(|seed| parse("$(id)").unwrap().render(0, seed, false));
-        assert!(first == again && first != second && first.len() == 36, "{first}");
+        assert!(first == again, "{first}");
+        assert!(first != second, "{first}");
+        assert!(first.len() == 36, "{first}");
     }
 
     #[test]

@@ -3,18 +3,18 @@
 use std::{cell::RefCell, collections::BTreeMap};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, header};
 use http_body_util::Full;
-use hyper::body::Bytes;
 
 use super::{
+    error::RequestError,
     origin::Origin,
-    request::RequestError,
     template::{Part, Template},
 };
 use crate::config::{Auth, Request, Text, Variable};
 
-pub(super) struct Head {
+pub struct Head {
     method: Method,
     uri: Part<Uri>,
     is_http2: bool,
@@ -87,7 +87,7 @@ impl Head {
 }
 
 /// Returns the value of the header `Authorization` for a user and a password.
-pub(super) fn basic(user: &str, password: &str) -> String {
+pub fn basic(user: &str, password: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))
 }
 

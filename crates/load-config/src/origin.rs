@@ -6,7 +6,7 @@ use http::uri::Authority;
 
 /// Scheme, host and port of a URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Origin {
+pub struct Origin {
     pub authority: String,
     pub host: String,
     pub port: u16,
