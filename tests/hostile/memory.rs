@@ -82,7 +82,7 @@ async fn respond(request: Request<Body>, reported: mpsc::UnboundedSender<Value>)
 
 /// Each object fits the limits, but the operator watches all of them.
 #[test]
-fn large_objects_of_one_tenant_do_not_fill_caches() {
+fn rare_large_objects_of_one_tenant_do_not_fill_caches() {
     let _budget = WHOLE_BUDGET.blocking_lock();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let kinds = soak_api::crds().len();

@@ -90,7 +90,7 @@ async fn attack(attacker: &Namespace, silent: SocketAddr) {
 
 /// Prints the ratio of the durations with and without an attacker. The attack lasts for `SOAK_TEST_ATTACK_SECONDS`.
 #[tokio::test]
-async fn attacker_does_not_stop_runs_of_other_tenants() {
+async fn rare_attacker_does_not_stop_runs_of_other_tenants() {
     let seconds = env::var("SOAK_TEST_ATTACK_SECONDS").map_or(20, |text| text.parse().unwrap());
     let (victim, attacker) = (tenant("victim", 1).await, tenant("attacker", 60).await);
     let _operator = Operator::start_for_all_namespaces(&format!("{}-own", victim.name));

@@ -100,7 +100,7 @@ fn failure(observations: &[StepObservation]) -> &str {
 }
 
 #[test]
-fn manifests_that_wait_for_server_count_towards_memory_of_namespace() {
+fn rare_manifests_that_wait_for_server_count_towards_memory_of_namespace() {
     let _budget = crate::memory::WHOLE_BUDGET.blocking_lock();
     let manifest =
         json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": "${params.long}".repeat(4)});

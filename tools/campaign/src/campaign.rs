@@ -43,19 +43,25 @@ pub const GUARDS: [(&str, &str); 9] = [
 const GUARD_SEEDS: u64 = 3;
 
 /// Options of a campaign.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct Options {
     /// Number of seeds, starting with 0.
+    #[arg(long)]
     pub seeds: u64,
     /// Scenario of all sessions. By default, the seed selects it.
+    #[arg(long)]
     pub scenario: Option<String>,
     /// The only seed to run.
+    #[arg(long)]
     pub replay: Option<u64>,
     /// Number of concurrent sessions.
+    #[arg(long)]
     pub parallel: usize,
     /// Whether to crash the operator before and after each write of the workload.
+    #[arg(long)]
     pub cover: bool,
     /// Whether to repeat sessions with each guard disabled.
+    #[arg(long)]
     pub guards: bool,
 }
 

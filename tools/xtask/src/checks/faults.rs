@@ -1,15 +1,14 @@
 //! `cargo xtask faults`: runs the fault campaign on a local cluster (docs/development/reliability.md).
 
-use std::{fs, path::PathBuf, sync::Arc};
-
-use anyhow::{Result, bail};
-use clap::Args;
-use soak_faults::{
-    api::ApiClient,
-    campaign,
-    session::{Machine, Setup},
-    tls::Identity,
+use std::{
+    fs,
+    io::{BufRead, BufReader, Write},
+    path::PathBuf,
+    process::{Command, Stdio},
 };
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
 
 use crate::{cluster, kubectl::Kubectl, operator, tools, workspace};
 
@@ -71,20 +70,6 @@ impl Options {
     }
 }
 
-impl Machine for cluster::Running {
-    fn restart(&self, daemon: &str) -> Result<()> {
-        self.restart_daemon(daemon)
-    }
-
-    fn signal(&self, daemon: &str, signal: &str) -> Result<()> {
-        self.signal_daemon(daemon, signal)
-    }
-
-    fn compact(&self) -> Result<()> {
-        self.compact_etcd()
-    }
-}
-
 /// Runs the campaign. The last line on stdout has its statistics.
 ///
 /// # Errors
@@ -96,32 +81,44 @@ pub fn run(options: &Options) -> Result<()> {
     operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
     let directory = workspace::target().join("faults");
     fs::create_dir_all(&directory)?;
-    let guards = !options.no_guards && options.replay.is_none() && options.scenario.is_none();
-    let setup = Setup {
-        server: ApiClient::from_kubeconfig(&cluster.kubeconfig)?,
-        identity: Identity::new()?,
-        program: build(directory.join("operator"))?,
-        toxiproxy: tools::path("toxiproxy-server")?,
-        disabled_guard: None,
-        machine: Arc::new(cluster),
-        directory,
-        keep: options.replay.is_some(),
-    };
-    let campaign = campaign::Options {
-        seeds: options.seeds,
-        scenario: options.scenario.clone(),
-        replay: options.replay,
-        parallel: options.parallel,
-        cover: options.cover || options.seeds >= LONG,
-        guards,
-    };
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let statistics = runtime.block_on(campaign::run(setup, &campaign))?;
-    println!("{}", statistics.to_json());
-    if !statistics.succeeded() {
+    let mut campaign = Command::new(workspace::binary("soak-faults")?);
+    campaign.arg("--kubeconfig").arg(&cluster.kubeconfig);
+    campaign.arg("--operator").arg(build(directory.join("operator"))?);
+    campaign.arg("--toxiproxy").arg(tools::path("toxiproxy-server")?);
+    campaign.arg("--directory").arg(directory);
+    campaign.args([format!("--seeds={}", options.seeds), format!("--parallel={}", options.parallel)]);
+    campaign.args(options.scenario.iter().map(|scenario| format!("--scenario={scenario}")));
+    campaign.args(options.replay.map(|seed| format!("--replay={seed}")));
+    if options.cover || options.seeds >= LONG {
+        campaign.arg("--cover");
+    }
+    if !options.no_guards && options.replay.is_none() && options.scenario.is_none() {
+        campaign.arg("--guards");
+    }
+    let mut campaign = campaign.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut responses = campaign.stdin.take().context("stdin is piped")?;
+    for line in BufReader::new(campaign.stdout.take().context("stdout is piped")?).lines() {
+        let line = line?;
+        match line.strip_prefix("machine ") {
+            Some(request) => writeln!(responses, "{}", respond(&cluster, request))?,
+            None => println!("{line}"),
+        }
+    }
+    if !campaign.wait()?.success() {
         bail!("the campaign failed; see the violations and guards above");
     }
     Ok(())
+}
+
+/// Disturbs a daemon of the cluster as the campaign requests. Returns the error on one line, or an empty string.
+fn respond(cluster: &cluster::Running, request: &str) -> String {
+    let result = match request.split(' ').collect::<Vec<_>>()[..] {
+        ["restart", daemon] => cluster.restart_daemon(daemon),
+        ["signal", daemon, signal] => cluster.signal_daemon(daemon, signal),
+        ["compact"] => cluster.compact_etcd(),
+        _ => return format!("unknown request: {request}"),
+    };
+    result.err().map(|error| format!("{error:#}").replace('\n', " ")).unwrap_or_default()
 }
 
 /// Builds the operator and copies it, so that later builds don't replace it.

@@ -8,4 +8,5 @@ pub(crate) mod linters;
 pub(crate) mod mutants;
 mod nodes;
 pub(crate) mod suite;
+mod summary;
 pub(crate) mod text;

@@ -6,7 +6,6 @@ use std::{
     path::Path,
     process::Stdio,
     thread,
-    time::Instant,
 };
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -15,7 +14,11 @@ use serde_json::{Value, json};
 
 use crate::{
     bench,
-    checks::{audit, faults, installation, integrations, linters, nodes, text},
+    checks::{
+        audit, faults, installation, integrations, linters, nodes,
+        summary::{Summary, part},
+        text,
+    },
     cluster::{self, Running},
     examples::{ci_soak, hub_switchover, leaks, nights, raft, search, web_service},
     generate,
@@ -50,45 +53,8 @@ const LONG_TESTS: [&str; 10] = [
     "many_cycles::",
     "object_store::",
 ];
-/// Slow tests of rare cases. Without a group, only `--all` includes them. The fault campaign also crashes the operator, starts two leaders, and causes outages.
-const RARE_TESTS: [&str; 36] = [
-    "attacker_does_not_stop_runs_of_other_tenants",
-    "concurrent_writes_do_not_disturb_run",
-    "cycles_of_three_days_lose_nothing",
-    "delay_ends_on_time_although_helper_is_frozen",
-    "dns_fault_survives_restart_of_container",
-    "each_record_fits_limit",
-    "each_record_is_stored_once_despite_crashes_and_outages",
-    "fault_remains_until_target_of_removed_version_is_deleted",
-    "invalid_duration_without_admission_policy_fails_run",
-    "large_log_keeps_last_lines_and_uses_little_memory",
-    "large_objects_of_one_tenant_do_not_fill_caches",
-    "load_outlasts_tokens_that_live_30_seconds",
-    "logs_and_artifacts_are_stored_after_outage",
-    "manifests_that_wait_for_server_count_towards_memory_of_namespace",
-    "many_records_are_read_in_order_and_deleted_by_name",
-    "missing_volume_and_rotated_log_are_named",
-    "operator_without_crd_of_searches_serves_runs",
-    "outage_that_delays_revert_is_not_recovery_time",
-    "record_of_invalid_spec_fits_limit",
-    "records_are_complete_after_missing_responses",
-    "records_are_complete_with_slow_store",
-    "run_and_schedule_with_same_name_keep_their_roles",
-    "run_succeeds_after_crash_during_background_step",
-    "run_succeeds_after_crash_in_cleanup",
-    "run_succeeds_after_crash_in_cooldown",
-    "run_succeeds_after_crash_in_parallel_group",
-    "run_succeeds_after_crash_in_setup",
-    "run_succeeds_after_crash_when_record_is_stored",
-    "run_succeeds_after_crash_while_background_step_stops",
-    "run_succeeds_after_crashes_at_random_times",
-    "runs_that_start_together_share_watch",
-    "second_field_manager_applies_admission_policy_without_conflict",
-    "single_cycle_can_take_three_days",
-    "two_leaders_repeat_no_steps",
-    "unreadable_status_is_counted_and_named_in_event",
-    "waits_observe_all_earlier_writes_of_their_run",
-];
+/// Start of the name of a slow test of a rare case. Without a group, only `--all` includes such tests.
+const RARE_TESTS: &str = "::rare_";
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
 const EXCLUSIVE_TESTS: &str = "neighbor::";
 /// Tests that run at the same time in each of the two processes. They mostly wait, so there can be more than cores.
@@ -99,7 +65,7 @@ const TOOLS: [&str; 4] = ["helm", "kwok", "toxiproxy-server", "versitygw"];
 /// Groups of tests, in the order in which they run.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Group {
-    /// Formatting and lints.
+    /// Formatting and lints. They run only if you name this group.
     Lint,
     /// Secrets, scripts, workflows and dependencies. Requires micromamba, or actionlint and cargo-deny.
     Audit,
@@ -130,7 +96,7 @@ enum Group {
 /// Options of `cargo xtask test`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Group to run. Defaults to all groups.
+    /// Group to run. Defaults to all groups except lint.
     group: Option<Group>,
     /// Run only tests whose name contains this string, such as `injections::`.
     #[arg(requires = "group")]
@@ -147,14 +113,20 @@ pub struct Options {
 ///
 /// # Errors
 ///
-/// Returns the error of the first group that fails. Clusters are removed in this case, too.
+/// Returns an error if a group fails. Clusters are removed in this case, too.
 pub fn run(options: &Options) -> Result<()> {
     let filter = options.filter.as_deref();
     match options.group {
         None => all(options),
         Some(Group::Lint) => lint(),
         Some(Group::Audit) => audit::files().and_then(|()| audit::workflows_and_dependencies()),
-        Some(Group::Unit) => unit(filter.as_slice()).and_then(|()| manifests(filter)),
+        Some(Group::Unit) => {
+            let mut summary = Summary::default();
+            summary.run("unit tests", || unit(filter.as_slice()));
+            summary.run("generated files", || generate::generate(true));
+            summary.run("manifests", || manifests(filter));
+            summary.finish()
+        }
         Some(Group::Coverage) => audit::coverage(),
         Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
             run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
@@ -175,6 +147,7 @@ pub fn run(options: &Options) -> Result<()> {
     }
 }
 
+/// Runs all groups except the lints. A failed group doesn't stop the others.
 fn all(options: &Options) -> Result<()> {
     // The Rust compiler often uses one core only, so the Go programs are built at the same time.
     let programs = thread::spawn(|| {
@@ -183,54 +156,65 @@ fn all(options: &Options) -> Result<()> {
         tools::k6()?;
         tools::debian("chromium")
     });
-    lint()?;
+    let mut summary = Summary::default();
     // Built one at a time before their first use, the programs would use one core only.
-    part("build", || workspace::run("cargo", &["build", "--workspace", "--bins", "--tests"], &[]))?;
-    let skipped: &[&str] = if options.all { &[] } else { &RARE_TESTS };
-    unit(&skipped.iter().copied().flat_map(skip).collect::<Vec<_>>())?;
-    part("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?)?;
-    part("secrets and scripts", audit::files)?;
-    if options.all {
-        part("workflows and dependencies", audit::workflows_and_dependencies)?;
-        part("coverage", audit::coverage)?;
-        let long_runs = ["test", "--workspace", "--lib", "--", "--ignored", "long_runs::"];
-        part("simulated run of 30 days", || workspace::run("cargo", &long_runs, &[]))?;
+    if !summary.run("build", || workspace::run("cargo", &["build", "--workspace", "--bins", "--tests"], &[])) {
+        return summary.finish();
     }
-    manifests(None)?;
-    part("accuracy of loads", bench::check_load_accuracy)?;
-    with_cluster(CLUSTER, options, |cluster| {
-        let environment = environment(cluster)?;
-        part("tests on a cluster", || on_cluster(&environment, skipped))?;
-        part("attacks", || hostile(None, &environment, skipped))?;
+    let skipped: &[&str] = if options.all { &[] } else { &["--skip", RARE_TESTS] };
+    summary.run("unit tests", || unit(skipped));
+    summary.run("generated files", || generate::generate(true));
+    summary.run("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?.map(drop));
+    summary.run("secrets and scripts", audit::files);
+    summary.run("manifests", || manifests(None));
+    summary.run("accuracy of loads", bench::check_load_accuracy);
+    let started = with_cluster(CLUSTER, options, |cluster| {
+        let environment = part("images", || environment(cluster))?;
+        summary.run("tests on a cluster", || on_cluster(&environment, skipped));
+        summary.run("attacks", || hostile(None, &environment, skipped));
         if options.all {
-            part("dashboards", || dashboards(environment.clone()))?;
-            part("CI soak", || ci_soak::run(cluster, None, None))?;
+            summary.run("dashboards", || dashboards(environment.clone()));
+            summary.run("CI soak", || ci_soak::run(cluster, None, None));
         }
         // The operator of the chart watches all namespaces, so no other test can run at the same time.
-        part("chart", || run_tests("install", &[], &environment))
-    })?;
-    if options.all {
-        with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| part("integrations", || integrations(cluster, None)))?;
-        OLDER_KUBERNETES.into_iter().try_for_each(chart_on)?;
-        install_on_new_cluster(options)?;
-        on_several_nodes(options)?;
-        let switchover = part("hub switchover", || {
-            for scenario in [None, Some("all".to_owned())] {
-                let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
-                println!("{}", hub_switchover::run(&options)?);
-            }
-            Ok(())
-        });
-        hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options))?;
-        switchover?;
-        with_cluster(RAFT_CLUSTER, options, |cluster| part("Raft resilience", || raft::run(cluster, None)))?;
-        with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| {
-            part("web service", || web_service::run(cluster, None, true))
-        })?;
-        with_cluster(SEARCH_CLUSTER, options, |cluster| part("search", || search::run(cluster)))?;
-        part("nights", nights::run)?;
+        summary.run("chart", || run_tests("install", &[], &environment));
+        Ok(())
+    });
+    if started.is_err() {
+        summary.run("cluster and images", || started);
     }
-    campaign(options)
+    if options.all {
+        long_groups(options, &mut summary);
+    }
+    summary.run("fault campaign", || campaign(options));
+    summary.finish()
+}
+
+/// Runs the groups and examples that only `--all` includes.
+fn long_groups(options: &Options, summary: &mut Summary) {
+    summary.run("workflows and dependencies", audit::workflows_and_dependencies);
+    summary.run("coverage", audit::coverage);
+    let long_runs = ["test", "--workspace", "--lib", "--", "--ignored", "long_runs::"];
+    summary.run("simulated run of 30 days", || workspace::run("cargo", &long_runs, &[]));
+    summary.run("integrations", || with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| integrations(cluster, None)));
+    for version in OLDER_KUBERNETES {
+        summary.run(&format!("chart on Kubernetes {version}"), || chart_on(version));
+    }
+    summary.run("installation", || install_on_new_cluster(options));
+    summary.run("several nodes", || on_several_nodes(options));
+    summary.run("hub switchover", || {
+        let result = [None, Some("all".to_owned())].into_iter().try_for_each(|scenario| {
+            let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
+            hub_switchover::run(&options).map(|figures| println!("{figures}"))
+        });
+        hub_switchover::HUBS.into_iter().try_for_each(|hub| remove(hub, options)).and(result)
+    });
+    summary.run("Raft resilience", || with_cluster(RAFT_CLUSTER, options, |cluster| raft::run(cluster, None)));
+    summary.run("web service", || {
+        with_cluster(WEB_SERVICE_CLUSTER, options, |cluster| web_service::run(cluster, None, true))
+    });
+    summary.run("search", || with_cluster(SEARCH_CLUSTER, options, search::run));
+    summary.run("nights", nights::run);
 }
 
 /// Runs each parser of untrusted input on changed copies of valid input, all at the same time.
@@ -256,31 +240,28 @@ pub fn attack_neighbor(cluster: &Running) -> Result<f64> {
 }
 
 fn lint() -> Result<()> {
-    part("formatting", || workspace::run("cargo", &["fmt", "--all", "--check"], &[]))?;
-    part("text", text::lint)?;
-    part("Python and Go", linters::run)?;
-    part("lints", || {
-        workspace::run("cargo", &["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"], &[])
-    })
+    let mut summary = Summary::default();
+    summary.run("formatting", || workspace::run("cargo", &["fmt", "--all", "--check"], &[]));
+    summary.run("text", text::lint);
+    summary.run("Python and Go", linters::run);
+    let clippy = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
+    summary.run("lints", || workspace::run("cargo", &clippy, &[]));
+    summary.finish()
 }
 
 fn unit(arguments: &[&str]) -> Result<()> {
-    part("unit tests", || {
-        workspace::run("cargo", &[&["test", "--workspace", "--lib", "--bins", "--"], arguments].concat(), &[])
-    })?;
-    part("generated files", || generate::generate(true))
+    let command = ["test", "--workspace", "--no-fail-fast", "--lib", "--bins", "--"];
+    workspace::run("cargo", &[&command, arguments].concat(), &[])
 }
 
 fn manifests(filter: Option<&str>) -> Result<()> {
-    part("manifests", || {
-        tools::debian("lua5.1")?;
-        let environment = [
-            ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
-            ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),
-            ("SOAK_TEST_PROMTOOL", text(&tools::prometheus()?.with_file_name("promtool"))),
-        ];
-        run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
-    })
+    tools::debian("lua5.1")?;
+    let environment = [
+        ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
+        ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),
+        ("SOAK_TEST_PROMTOOL", text(&tools::prometheus()?.with_file_name("promtool"))),
+    ];
+    run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
 }
 
 fn chart(cluster: &Running, filter: Option<&str>) -> Result<()> {
@@ -298,16 +279,16 @@ fn chart_on(version: &str) -> Result<()> {
     // A cluster that was kept can have another version.
     cluster::down(CHART_CLUSTER)?;
     let arguments = ["xtask", "--kubernetes", version, "test", "chart"];
-    part(&format!("chart on Kubernetes {version}"), || workspace::run("cargo", &arguments, &[]))
+    workspace::run("cargo", &arguments, &[])
 }
 
 fn install_on_new_cluster(options: &Options) -> Result<()> {
     cluster::down(CHART_CLUSTER)?;
-    with_cluster(CHART_CLUSTER, options, |cluster| part("installation", || installation::run(cluster)))
+    with_cluster(CHART_CLUSTER, options, installation::run)
 }
 
 fn on_several_nodes(options: &Options) -> Result<()> {
-    let result = part("several nodes", || nodes::run(options.filter.as_deref()));
+    let result = nodes::run(options.filter.as_deref());
     remove(nodes::CLUSTER, options)?;
     let figures = result?;
     println!("{}", serde_json::to_string(&figures)?);
@@ -337,14 +318,14 @@ fn campaign(options: &Options) -> Result<()> {
     let seeds = if options.all { faults::LONG } else { faults::SHORT };
     let complete = faults::Options::campaign(seeds, CAMPAIGN_CLUSTER);
     let campaign = if options.all || options.group.is_some() { complete } else { complete.without_guards() };
-    let result = part("fault campaign", || faults::run(&campaign));
+    let result = faults::run(&campaign);
     remove(CAMPAIGN_CLUSTER, options)?;
     result
 }
 
 /// Runs the long tests and all others at the same time.
 fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
-    let common: Vec<&str> = skipped.iter().copied().flat_map(skip).chain([THREADS]).collect();
+    let common: Vec<&str> = skipped.iter().copied().chain([THREADS]).collect();
     let long = [&LONG_TESTS[..], &common].concat();
     let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(skip).chain(common).collect();
     thread::scope(|scope| {
@@ -377,7 +358,7 @@ fn last_json(program: &str, filter: &str, environment: &[(&str, String)]) -> Res
 fn hostile(filter: Option<&str>, environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
     let parts = filter
         .map_or_else(|| vec![vec!["--skip", EXCLUSIVE_TESTS], vec![EXCLUSIVE_TESTS]], |filter| vec![vec![filter]]);
-    let common: Vec<&str> = skipped.iter().copied().flat_map(skip).chain(["--show-output", THREADS]).collect();
+    let common: Vec<&str> = skipped.iter().copied().chain(["--show-output", THREADS]).collect();
     let (mut succeeded, mut lines) = (true, Vec::new());
     for part in parts {
         let result = read_tests("hostile", &[&part[..], &common].concat(), environment)?;
@@ -455,13 +436,4 @@ fn with_cluster(name: &str, options: &Options, work: impl FnOnce(&Running) -> Re
 
 fn remove(cluster: &str, options: &Options) -> Result<()> {
     if options.keep_cluster { Ok(()) } else { part("cluster removal", || cluster::down(cluster)) }
-}
-
-fn part<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    eprintln!("== {name}");
-    let started = Instant::now();
-    let result = work();
-    let outcome = if result.is_ok() { "done" } else { "FAILED" };
-    eprintln!("== {name}: {outcome} after {:.0} s", started.elapsed().as_secs_f64());
-    result
 }
