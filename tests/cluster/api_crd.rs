@@ -592,7 +592,7 @@ async fn crds_fit_client_side_apply_and_cause_no_warnings() {
 
 /// Helm applies the policy again if kubectl has installed it.
 #[tokio::test]
-async fn second_field_manager_applies_admission_policy_without_conflict() {
+async fn rare_second_field_manager_applies_admission_policy_without_conflict() {
     let client = client().await;
     install_crds(&client).await;
     for (object, plural) in

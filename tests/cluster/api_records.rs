@@ -118,7 +118,7 @@ async fn config_map_of_other_client_is_neither_adopted_nor_deleted() {
 }
 
 #[tokio::test]
-async fn many_records_are_read_in_order_and_deleted_by_name() {
+async fn rare_many_records_are_read_in_order_and_deleted_by_name() {
     let namespace = Namespace::create("records").await;
     let run = create_owner(&namespace).await;
     let client = || namespace.client.clone();

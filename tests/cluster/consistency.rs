@@ -106,7 +106,7 @@ async fn check_waits(namespace: &Namespace, name: &str) -> (usize, Vec<String>) 
 }
 
 #[tokio::test]
-async fn waits_observe_all_earlier_writes_of_their_run() {
+async fn rare_waits_observe_all_earlier_writes_of_their_run() {
     let namespace = Namespace::create("consistency").await;
     let verbs = json!(["create", "get", "list", "watch", "patch", "delete"]);
     let rules = json!([

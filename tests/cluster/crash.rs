@@ -172,7 +172,7 @@ async fn check_crash(name: &str, restart: Restart, condition: impl Fn(&SoakRun) 
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_in_setup() {
+async fn rare_run_succeeds_after_crash_in_setup() {
     check_crash("setup", Restart::Immediately, |run| is_running(run, "prepare")).await;
 }
 
@@ -187,13 +187,13 @@ async fn run_succeeds_after_crash_between_intent_and_pod() {
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_during_background_step() {
+async fn rare_run_succeeds_after_crash_during_background_step() {
     check_crash("background", Restart::AfterPodsFinish, |run| is_running(run, "load") && is_running(run, "before"))
         .await;
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_while_background_step_stops() {
+async fn rare_run_succeeds_after_crash_while_background_step_stops() {
     check_crash("stopping", Restart::Immediately, |run| {
         step(run, "load").is_some_and(|step| step.stop_requested_at.is_some())
     })
@@ -209,7 +209,7 @@ async fn run_succeeds_after_crash_in_parallel_group() {
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_in_cooldown() {
+async fn rare_run_succeeds_after_crash_in_cooldown() {
     let is_cooling_down =
         |run: &SoakRun| run.status.as_ref().is_some_and(|status| status.phase == RunPhase::CoolingDown);
     check_crash("cooldown", Restart::Immediately, is_cooling_down).await;
@@ -240,7 +240,7 @@ async fn run_succeeds_after_crash_when_record_is_stored() {
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crashes_at_random_times() {
+async fn rare_run_succeeds_after_crashes_at_random_times() {
     /// Number of crashes before the operator can finish the run (L1).
     const CRASHES: u32 = 30;
     let namespace = Namespace::create("crash").await;

@@ -153,7 +153,9 @@ async fn history_starts_with_existing_runs_and_has_those_with_short_ttl() {
     let site = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(&nightly.namespace.name);
     nightly.call(&["history", "nightly", "-o", &site.to_string_lossy()]);
     let page = crate::support::browser::document(&site.join("index.html"));
-    assert!(page.contains("href=\"runs/n2-") && !page.contains("runs/n3-") && page.contains("This failure is new"));
+    assert!(page.contains("href=\"runs/n2-"));
+    assert!(!page.contains("runs/n3-"));
+    assert!(page.contains("This failure is new"));
     assert_eq!(std::fs::read_dir(site.join("runs")).unwrap().count(), 2);
     nightly.namespace.delete().await;
 }

@@ -92,7 +92,7 @@ async fn cycles_install_and_uninstall_kind() {
 }
 
 #[tokio::test]
-async fn fault_remains_until_target_of_removed_version_is_deleted() {
+async fn rare_fault_remains_until_target_of_removed_version_is_deleted() {
     let widgets = Widgets::new().await;
     let (namespace, crd, widget) = (&widgets.namespace, widgets.crd("v1"), widgets.widget("v1"));
     let _operator = start_operator(namespace);

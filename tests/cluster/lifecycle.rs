@@ -378,7 +378,7 @@ async fn finished_run_is_not_written_again() {
 }
 
 #[tokio::test]
-async fn concurrent_writes_do_not_disturb_run() {
+async fn rare_concurrent_writes_do_not_disturb_run() {
     let namespace = namespace("writer").await;
     let _operator = Operator::start(&namespace);
     let spec = json!({"cycles": 3, "phases": [{"name": "work", "steps": [

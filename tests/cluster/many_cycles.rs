@@ -19,7 +19,7 @@ fn completed(run: &SoakRun) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_record_is_stored_once_despite_crashes_and_outages() {
+async fn rare_each_record_is_stored_once_despite_crashes_and_outages() {
     let namespace = Namespace::create("many-cycles").await;
     let bucket = Bucket::start("many-cycles").await;
     bucket.create_secret(&namespace, SECRET).await;
@@ -88,7 +88,7 @@ async fn each_record_is_stored_once_despite_crashes_and_outages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn runs_that_start_together_share_watch() {
+async fn rare_runs_that_start_together_share_watch() {
     let namespace = Namespace::create("many-runs").await;
     let rule = json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get", "list", "watch"]});
     namespace.allow("soak-maps", json!([rule])).await;

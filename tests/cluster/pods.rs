@@ -216,7 +216,7 @@ async fn deleted_and_evicted_pods_are_transient_failures() {
 }
 
 #[tokio::test]
-async fn large_log_keeps_last_lines_and_uses_little_memory() {
+async fn rare_large_log_keeps_last_lines_and_uses_little_memory() {
     let namespace = Namespace::create("pods").await;
     let operator = Operator::start(&namespace);
     let line = "x".repeat(99);

@@ -121,7 +121,7 @@ async fn standby_exits_on_sigterm() {
 }
 
 #[tokio::test]
-async fn two_leaders_repeat_no_steps() {
+async fn rare_two_leaders_repeat_no_steps() {
     let namespace = Namespace::create("replicas").await;
     let recorder = PodRecorder::start(&namespace);
     let (one, other) = (Operator::start(&namespace), Operator::start(&namespace));

@@ -132,3 +132,8 @@ impl Secrets {
         value.ok_or_else(|| invalid(format!("{kind} {name} must have the key {key} with at most 256 KiB of text")))
     }
 }
+
+/// Returns the response that stands for a failed request.
+pub(crate) fn empty_response(error: &str) -> serde_json::Value {
+    serde_json::json!({"status": 0, "headers": {}, "body": "", "json": null, "error": error})
+}

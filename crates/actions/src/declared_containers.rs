@@ -40,7 +40,7 @@ pub(crate) fn application(pod: &Pod) -> Option<&str> {
 }
 
 /// Returns the [`application`] among the names of the containers of a pod.
-pub(crate) fn choose_application<'a>(pod: &impl ResourceExt, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+fn choose_application<'a>(pod: &impl ResourceExt, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
     let default = pod.annotations().get("kubectl.kubernetes.io/default-container").map(String::as_str);
     names.min_by_key(|name| (Some(*name) != default, PROXIES.contains(name)))

@@ -4,43 +4,38 @@
 //! no other state.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::{
+    api::core::v1::{
+        Container, ContainerState, ContainerStateTerminated, ContainerStatus, EphemeralContainer, Pod, PodSpec,
+        ResourceRequirements, SecurityContext,
+    },
+    apimachinery::pkg::apis::meta::v1::Time,
+};
 use kube::{
     Api, ResourceExt,
     api::{DynamicObject, Patch, PatchParams},
 };
 use serde_json::{Value, json};
 
-use crate::declared_containers::choose_application;
+use crate::declared_containers::application;
 use soak_expr::parse_quantity;
 use soak_helper::{ExitStatus, PROGRAM, ephemeral::User};
 use soak_net::cluster::{error::ApiFailure, kinds::uid};
 
-/// Fields of the target's security context that an ephemeral container shares.
-const SHARED_PRIVILEGES: [&str; 8] = [
-    "runAsUser",
-    "runAsGroup",
-    "runAsNonRoot",
-    "allowPrivilegeEscalation",
-    "capabilities",
-    "seccompProfile",
-    "seLinuxOptions",
-    "appArmorProfile",
-];
-
 /// Container next to which a program runs.
 #[derive(Clone, Copy)]
 pub(crate) struct Target<'a> {
-    pub(crate) pod: &'a DynamicObject,
-    pub(crate) spec: &'a Value,
-    pub(crate) status: &'a Value,
+    pub(crate) pod: &'a Pod,
+    pub(crate) pod_spec: &'a PodSpec,
+    pub(crate) spec: &'a Container,
+    status: Option<&'a ContainerStatus>,
 }
 
 /// State of an ephemeral container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Starting,
-    /// The container doesn't start, for this cause with its cure.
+    /// The container doesn't start, for this cause with its fix.
     Stuck(String),
     Running,
     Exited {
@@ -50,7 +45,7 @@ pub(crate) enum State {
 }
 
 /// End of a container.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct End {
     /// Unset if the status has only the ends of later containers.
     pub(crate) at: Option<DateTime<Utc>>,
@@ -58,147 +53,186 @@ pub(crate) struct End {
     pub(crate) is_out_of_memory: bool,
 }
 
-fn items<'a>(pod: &'a DynamicObject, part: &str, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    pod.data[part][field].as_array().into_iter().flatten()
+impl From<&ContainerStateTerminated> for End {
+    fn from(state: &ContainerStateTerminated) -> Self {
+        let at = state.finished_at.as_ref().and_then(|Time(at)| DateTime::from_timestamp(at.as_second(), 0));
+        Self { at, is_out_of_memory: state.reason.as_deref() == Some("OOMKilled") }
+    }
+}
+
+/// Returns an object of a watch or a client as a pod. Objects of other kinds have no containers.
+pub(crate) fn parse(object: &DynamicObject) -> Pod {
+    let spec = serde::Deserialize::deserialize(&object.data["spec"]).ok();
+    let status = serde::Deserialize::deserialize(&object.data["status"]).ok();
+    Pod { metadata: object.metadata.clone(), spec, status }
 }
 
 impl<'a> Target<'a> {
     /// Returns the container with a name, or else that of the application.
-    pub(crate) fn find(pod: &'a DynamicObject, name: Option<&str>) -> Option<Self> {
-        let names = items(pod, "spec", "containers").filter_map(|container| container["name"].as_str());
-        let name = name.or_else(|| choose_application(pod, names))?;
-        let find = |part, fields: [&str; 2]| {
-            items(pod, part, fields[0]).chain(items(pod, part, fields[1])).find(|it| it["name"] == name)
-        };
-        let status = find("status", ["containerStatuses", "initContainerStatuses"]).unwrap_or(&Value::Null);
-        Some(Self { pod, spec: find("spec", ["containers", "initContainers"])?, status })
+    pub(crate) fn find(pod: &'a Pod, name: Option<&str>) -> Option<Self> {
+        let name = name.or_else(|| application(pod))?;
+        let pod_spec = pod.spec.as_ref()?;
+        let spec =
+            pod_spec.containers.iter().chain(pod_spec.init_containers.iter().flatten()).find(|it| it.name == name)?;
+        let statuses = pod.status.iter().flat_map(|it| it.container_statuses.iter().chain(&it.init_container_statuses));
+        Some(Self { pod, pod_spec, spec, status: statuses.flatten().find(|it| it.name == name) })
+    }
+
+    fn state(&self) -> Option<&'a ContainerState> {
+        self.status?.state.as_ref()
     }
 
     /// Returns the ID of the container if it runs.
     pub(crate) fn running_id(&self) -> Option<&'a str> {
-        self.status["containerID"].as_str().filter(|id| !id.is_empty() && !self.status["state"]["running"].is_null())
+        self.state()?.running.as_ref()?;
+        self.status?.container_id.as_deref().filter(|id| !id.is_empty())
     }
 
     pub(crate) fn restarts(&self) -> u64 {
-        self.status["restartCount"].as_u64().unwrap_or(0)
+        self.status.map_or(0, |status| status.restart_count.try_into().unwrap_or(0))
     }
 
     pub(crate) fn image(&self) -> &'a str {
-        self.spec["image"].as_str().unwrap_or_default()
+        self.spec.image.as_deref().unwrap_or_default()
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.status["ready"] == true
+        self.status.is_some_and(|status| status.ready)
     }
 
     /// Returns the end of the container that ran after a number of restarts, or `None` if it still runs.
     pub(crate) fn end_after(&self, restarts: u64) -> Option<End> {
-        let is_waiting = !self.status["state"]["waiting"].is_null();
+        let is_waiting = self.state().is_some_and(|state| state.waiting.is_some());
+        let last = self.status?.last_state.as_ref().and_then(|state| state.terminated.as_ref());
         // The kubelet counts a restart only when the next container starts.
-        let state = match (self.restarts().checked_sub(restarts)?, is_waiting) {
-            (0, false) => self.status["state"].get("terminated")?,
-            (0, true) | (1, false) => &self.status["lastState"]["terminated"],
-            _ => &Value::Null,
-        };
-        let at = state["finishedAt"].as_str().and_then(|at| at.parse().ok());
-        Some(End { at, is_out_of_memory: state["reason"] == "OOMKilled" })
+        match (self.restarts().checked_sub(restarts)?, is_waiting) {
+            (0, false) => self.state()?.terminated.as_ref().map(End::from),
+            (0, true) | (1, false) => Some(last.map(End::from).unwrap_or_default()),
+            _ => Some(End::default()),
+        }
     }
 
     pub(crate) fn memory_limit(&self) -> Option<f64> {
-        let limit = |it: &Value| parse_quantity(it["resources"]["limits"]["memory"].as_str()?);
-        limit(self.spec).or_else(|| limit(&self.pod.data["spec"]))
+        let limit = |resources: &ResourceRequirements| parse_quantity(&resources.limits.as_ref()?.get("memory")?.0);
+        self.spec.resources.iter().chain(&self.pod_spec.resources).find_map(limit)
+    }
+
+    /// Returns whether the spec of the container or of its pod names a user.
+    pub(crate) fn has_stated_user(&self) -> bool {
+        self.spec.security_context.as_ref().is_some_and(|it| it.run_as_user.is_some())
+            || self.pod_spec.security_context.as_ref().is_some_and(|it| it.run_as_user.is_some())
     }
 
     /// Returns the user of the container if an earlier ephemeral container or the container runtime has found it. The image can set it.
     pub(crate) fn user(&self) -> Option<User> {
-        let own =
-            items(self.pod, "spec", "ephemeralContainers").filter(|it| it["targetContainerName"] == self.spec["name"]);
-        let found = own.filter_map(|it| match state(self.pod, it["name"].as_str()?)? {
+        let own = containers(self.pod).filter(|it| it.target_container_name.as_ref() == Some(&self.spec.name));
+        let found = own.filter_map(|it| match state(self.pod, &it.name)? {
             State::Exited { status: ExitStatus::OtherUser, message } => message.trim().parse().ok(),
             _ => None,
         });
-        let id = |name: &str| u32::try_from(self.status["user"]["linux"][name].as_u64()?).ok();
-        found.last().or_else(|| Some(User { uid: id("uid")?, gid: id("gid")? }))
-    }
-
-    /// Returns the manifest of an ephemeral container.
-    pub(crate) fn container(&self, name: &str, image: &str, arguments: &[&str]) -> Value {
-        let mut security = json!({"readOnlyRootFilesystem": true});
-        for field in SHARED_PRIVILEGES.into_iter().filter(|field| !self.spec["securityContext"][field].is_null()) {
-            security[field] = self.spec["securityContext"][field].clone();
-        }
-        if let Some(User { uid, gid }) = self.user() {
-            (security["runAsUser"], security["runAsGroup"]) = (uid.into(), gid.into());
-        }
-        // The kubelet would replace variables in the arguments.
-        let command: Vec<String> = [PROGRAM].iter().chain(arguments).map(|word| word.replace('$', "$$")).collect();
-        json!({
-            "name": name, "image": image, "command": command, "targetContainerName": self.spec["name"], "securityContext": security,
-            "terminationMessagePolicy": "FallbackToLogsOnError",
+        found.last().or_else(|| {
+            let user = self.status?.user.as_ref()?.linux.as_ref()?;
+            Some(User { uid: user.uid.try_into().ok()?, gid: user.gid.try_into().ok()? })
         })
     }
+
+    /// Returns an ephemeral container that shares the processes and the privileges of this one, except `privileged` and `procMount`.
+    pub(crate) fn container(&self, name: &str, image: &str, arguments: &[&str]) -> EphemeralContainer {
+        let own = self.spec.security_context.clone().unwrap_or_default();
+        let user = self.user();
+        let security = SecurityContext {
+            read_only_root_filesystem: Some(true),
+            run_as_user: user.map(|it| it.uid.into()).or(own.run_as_user),
+            run_as_group: user.map(|it| it.gid.into()).or(own.run_as_group),
+            run_as_non_root: own.run_as_non_root,
+            allow_privilege_escalation: own.allow_privilege_escalation,
+            capabilities: own.capabilities,
+            seccomp_profile: own.seccomp_profile,
+            se_linux_options: own.se_linux_options,
+            app_armor_profile: own.app_armor_profile,
+            ..SecurityContext::default()
+        };
+        EphemeralContainer {
+            name: name.into(),
+            image: Some(image.into()),
+            // The kubelet would replace variables in the arguments.
+            command: Some([PROGRAM].iter().chain(arguments).map(|word| word.replace('$', "$$")).collect()),
+            target_container_name: Some(self.spec.name.clone()),
+            security_context: Some(security),
+            termination_message_policy: Some("FallbackToLogsOnError".into()),
+            ..EphemeralContainer::default()
+        }
+    }
+}
+
+fn containers(pod: &Pod) -> impl Iterator<Item = &EphemeralContainer> {
+    pod.spec.iter().flat_map(|spec| spec.ephemeral_containers.iter().flatten())
+}
+
+fn find<'a>(pod: &'a Pod, name: &str) -> Option<&'a EphemeralContainer> {
+    containers(pod).find(|container| container.name == name)
+}
+
+fn reported_state<'a>(pod: &'a Pod, name: &str) -> Option<&'a ContainerState> {
+    pod.status.as_ref()?.ephemeral_container_statuses.as_ref()?.iter().find(|it| it.name == name)?.state.as_ref()
 }
 
 /// Returns the names of the ephemeral containers of a pod, oldest first.
-pub(crate) fn names(pod: &DynamicObject) -> impl Iterator<Item = &str> {
-    items(pod, "spec", "ephemeralContainers").filter_map(|container| container["name"].as_str())
+pub(crate) fn names(pod: &Pod) -> impl Iterator<Item = &str> {
+    containers(pod).map(|container| container.name.as_str())
 }
 
 /// Returns the state of an ephemeral container, or `None` if the pod has none with this name.
-pub(crate) fn state(pod: &DynamicObject, name: &str) -> Option<State> {
-    let spec = items(pod, "spec", "ephemeralContainers").find(|it| it["name"] == name)?;
-    let Some(status) = items(pod, "status", "ephemeralContainerStatuses").find(|it| it["name"] == name) else {
-        return Some(State::Starting);
-    };
-    let (state, text) = (&status["state"], |value: &Value| value.as_str().unwrap_or_default().to_owned());
-    if let Some(code) = state["terminated"]["exitCode"].as_i64() {
-        let status = ExitStatus::from_code(i32::try_from(code).unwrap_or(1));
-        let message = Some(text(&state["terminated"]["message"])).filter(|it| !it.is_empty());
-        return Some(State::Exited { status, message: message.unwrap_or_else(|| format!("exit code {code}")) });
-    }
-    Some(match &*text(&state["waiting"]["reason"]) {
-        _ if !state["running"].is_null() => State::Running,
-        "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" => State::Stuck(format!(
-            "add a pull secret for the operator's image to the pod, which can't pull {}",
-            text(&spec["image"])
-        )),
-        reason if reason.ends_with("Error") => State::Stuck(text(&state["waiting"]["message"])),
+pub(crate) fn state(pod: &Pod, name: &str) -> Option<State> {
+    let image = find(pod, name)?.image.as_deref().unwrap_or_default();
+    Some(match reported_state(pod, name) {
+        Some(ContainerState { terminated: Some(end), .. }) => {
+            let message = end.message.clone().filter(|it| !it.is_empty());
+            let message = message.unwrap_or_else(|| format!("exit code {}", end.exit_code));
+            State::Exited { status: ExitStatus::from_code(end.exit_code), message }
+        }
+        Some(ContainerState { running: Some(_), .. }) => State::Running,
+        Some(ContainerState { waiting: Some(waiting), .. }) => match waiting.reason.as_deref().unwrap_or_default() {
+            "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" => {
+                State::Stuck(format!("add a pull secret for the operator's image to the pod, which can't pull {image}"))
+            }
+            reason if reason.ends_with("Error") => State::Stuck(waiting.message.clone().unwrap_or_default()),
+            _ => State::Starting,
+        },
         _ => State::Starting,
     })
 }
 
 /// Returns the value of an option in the command of an ephemeral container.
-pub(crate) fn option<'a>(pod: &'a DynamicObject, name: &str, option: &str) -> Option<&'a str> {
-    let command = items(pod, "spec", "ephemeralContainers").find(|it| it["name"] == name)?["command"].as_array()?;
-    command.iter().skip_while(|word| *word != option).nth(1)?.as_str()
+pub(crate) fn option<'a>(pod: &'a Pod, name: &str, option: &str) -> Option<&'a str> {
+    find(pod, name)?.command.as_ref()?.iter().skip_while(|word| *word != option).nth(1).map(String::as_str)
 }
 
 /// Returns the time at which an ephemeral container has exited, rounded up to a whole second.
-pub(crate) fn exited_at(pod: &DynamicObject, name: &str) -> Option<DateTime<Utc>> {
-    let status = items(pod, "status", "ephemeralContainerStatuses").find(|it| it["name"] == name)?;
-    status["state"]["terminated"]["finishedAt"]
-        .as_str()?
-        .parse::<DateTime<Utc>>()
-        .ok()?
-        .checked_add_signed(TimeDelta::seconds(1))
+pub(crate) fn exited_at(pod: &Pod, name: &str) -> Option<DateTime<Utc>> {
+    End::from(reported_state(pod, name)?.terminated.as_ref()?).at?.checked_add_signed(TimeDelta::seconds(1))
 }
 
-/// Returns the manifest of the container that stops another one, or `None` if that one has ended or is being stopped.
-pub(crate) fn stopper(pod: &DynamicObject, name: &str) -> Option<Value> {
-    let other = items(pod, "spec", "ephemeralContainers").find(|it| it["name"] == name)?;
+/// Returns the container that stops another one, or `None` if that one has ended or is being stopped.
+pub(crate) fn stopper(pod: &Pod, name: &str) -> Option<EphemeralContainer> {
+    let other = find(pod, name)?;
     let own = format!("{name}-stop");
-    (state(pod, name) == Some(State::Running) && state(pod, &own).is_none()).then(|| {
-        json!({"name": own, "image": other["image"], "command": [PROGRAM, "stop", name], "securityContext": other["securityContext"]})
+    (state(pod, name) == Some(State::Running) && state(pod, &own).is_none()).then(|| EphemeralContainer {
+        name: own,
+        image: other.image.clone(),
+        command: Some([PROGRAM, "stop", name].map(String::from).into()),
+        security_context: other.security_context.clone(),
+        ..EphemeralContainer::default()
     })
 }
 
 /// Returns the strategic merge patch of the subresource `ephemeralcontainers` that adds a container. Repeating it changes nothing.
-pub(crate) fn patch(pod: &DynamicObject, container: &Value) -> Value {
+pub(crate) fn patch(pod: &Pod, container: &EphemeralContainer) -> Value {
     json!({"metadata": {"uid": uid(pod)}, "spec": {"ephemeralContainers": [container]}})
 }
 
 /// Adds an ephemeral container to a pod.
-pub(crate) async fn add(api: &Api<Pod>, pod: &DynamicObject, container: &Value) -> Result<(), ApiFailure> {
+pub(crate) async fn add(api: &Api<Pod>, pod: &Pod, container: &EphemeralContainer) -> Result<(), ApiFailure> {
     api.patch_ephemeral_containers(&pod.name_any(), &PatchParams::default(), &Patch::Strategic(patch(pod, container)))
         .await?;
     Ok(())
@@ -220,7 +254,8 @@ mod tests {
             "status": {"ephemeralContainerStatuses": [{"name": "first", "state": {"terminated": {"exitCode": 7, "message": "999:0"}}}]},
         }))
         .unwrap();
-        let container = Target::find(&pod, None).unwrap().container("second", "image", &["Shop$$Lambda $(HOME)"]);
+        let container =
+            json!(Target::find(&pod, None).unwrap().container("second", "image", &["Shop$$Lambda $(HOME)"]));
         let expected = json!({"capabilities": {"drop": ["ALL"]}, "readOnlyRootFilesystem": true, "runAsUser": 999, "runAsGroup": 0});
         assert_eq!((&container["securityContext"], &container["targetContainerName"]), (&expected, &json!("shop")));
         assert_eq!(container["command"][1], "Shop$$$$Lambda $$(HOME)");

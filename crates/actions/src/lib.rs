@@ -9,6 +9,8 @@ mod declared_containers;
 mod ephemeral;
 pub mod evidence;
 pub mod faults;
+mod injection_error;
+mod injection_limits;
 mod log_lines;
 pub mod monitors;
 mod pull_secrets;

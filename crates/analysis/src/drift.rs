@@ -4,11 +4,11 @@ use crate::{
     Verdict,
     estimate::{Estimate, block_means},
     growth::points,
-    lives::{Subject, grown_lives},
     outliers::{levels, smooth, without_spikes},
     percentile,
     probability::adjust_p_values,
     rise::{Excuse, Rise},
+    uptimes::{Subject, grown_uptimes},
 };
 
 /// Minimum number of values.
@@ -64,14 +64,14 @@ pub fn drifts(metrics: &[(&[f64], &[f64])], significance: f64) -> Vec<Drift> {
 }
 
 /// Looks for drifts per hour in the subjects of several monitors, as [`worst_growth`](crate::worst_growth) does. Returns the clearest drift
-/// of any life for each subject, in their order.
+/// of any uptime for each subject, in their order.
 pub fn subject_drifts(monitors: &[Vec<Subject<'_>>], significance: f64) -> Vec<Drift> {
     let mut fits = Vec::new();
     for subjects in monitors {
-        let lives = grown_lives(subjects);
+        let uptimes = grown_uptimes(subjects);
         fits.extend((0..subjects.len()).map(|subject| {
-            let points = lives.iter().filter(|it| it.0 == subject).filter_map(|(_, life)| {
-                points(smooth(life.buckets).as_ref().map_or(life.buckets, |(cleaned, _)| cleaned), life.width)
+            let points = uptimes.iter().filter(|it| it.0 == subject).filter_map(|(_, uptime)| {
+                points(smooth(uptime.buckets).as_ref().map_or(uptime.buckets, |(cleaned, _)| cleaned), uptime.width)
             });
             let fits = points.filter_map(|(hours, means)| Fit::new(&hours, &means, 1.0 - significance));
             fits.min_by(|one, other| one.rise.p_value().total_cmp(&other.rise.p_value()))

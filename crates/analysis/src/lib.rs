@@ -17,7 +17,6 @@ mod dependence;
 mod drift;
 mod estimate;
 mod growth;
-mod lives;
 mod measurement;
 mod outliers;
 mod probability;
@@ -27,6 +26,7 @@ mod series;
 mod shape;
 mod sketch;
 mod success_rate;
+mod uptimes;
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, clippy::panic, clippy::cast_precision_loss)]
@@ -39,7 +39,6 @@ pub use dependence::{Association, Failures, associations, fisher_exact};
 pub use drift::{Direction, Drift, drifts, subject_drifts};
 pub use estimate::Estimate;
 pub use growth::{AFTER_WARM_UP, Course, Goal, Growth, Revision, Trend, growth, late_rise, trend};
-pub use lives::{Memory, Subject, WorstGrowth, worst_growth};
 pub use measurement::{Measurement, Range, Samples};
 pub use rise::Excuse;
 pub use sample::{QuantileInterval, Spread, percentile, quantile_interval, quantile_shares, spread};
@@ -48,3 +47,4 @@ pub use sketch::{ParseSketchError, Sketch};
 pub use success_rate::{
     Interval, Verdict, anytime_interval, anytime_verdict, settled_verdict, success_interval, success_verdict,
 };
+pub use uptimes::{Memory, Subject, WorstGrowth, worst_growth};

@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::{MetricName, RequestFigure};
+
 /// Unit of the samples of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Unit {
@@ -77,9 +79,9 @@ impl Unit {
     /// Returns the unit in which the name of an output or a monitor ends, such as `activeSeconds`, `lag-ms` or `heapKiloBytes`. A rate such
     /// as `requestsPerSec` has none.
     pub fn from_name(name: &str) -> Self {
-        match name.strip_prefix("loads.").and_then(|name| name.rsplit_once('.')) {
-            Some((_, "latency")) => return Self::Seconds,
-            Some((_, "failureRate")) => return Self::Fraction,
+        match MetricName::parse(name).figure() {
+            Some(RequestFigure::Latency) => return Self::Seconds,
+            Some(RequestFigure::FailureRate) => return Self::Fraction,
             _ => {}
         }
         let endings = UNITS.iter().flat_map(|(unit, _, endings)| endings.iter().map(move |it| (*unit, it)));

@@ -81,7 +81,7 @@ pub(crate) fn excuse(signal: &SentSignal, message: &str) -> Failure {
 /// Says what has happened after a signal, and how to avoid it.
 pub(crate) fn describe(signal: &SentSignal) -> String {
     let SentSignal { name, pod, .. } = signal;
-    let effect = if signal.has_exited() { "exited on" } else { "opened no debugger on" };
+    let effect = if signal.has_exited() { "exited on" } else { "did not respond to" };
     format!(
         "pod {pod} {effect} the {name} with which the inspector measures the heap, so its image got no more signals; \
          set podLeaks.forceCollections: false"

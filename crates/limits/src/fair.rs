@@ -188,7 +188,9 @@ mod tests {
         let mut half = semaphore.try_acquire_many("a", 8).unwrap();
         assert!(semaphore.try_acquire("a").is_none() && semaphore.try_acquire_many("b", 5).is_none());
         let quarter = semaphore.try_acquire_many("b", 4).unwrap();
-        assert!(half.resize(2) && !half.resize(usize::MAX) && half.count() == 2);
+        assert!(half.resize(2));
+        assert!(!half.resize(usize::MAX));
+        assert!(half.count() == 2);
         drop((half, quarter));
         assert!(semaphore.try_acquire_many("a", 0).is_some());
     }

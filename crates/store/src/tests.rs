@@ -205,10 +205,9 @@ async fn foreign_or_modified_config_map_is_not_adopted() {
         let (client, server) = server(&[]);
         server.lock().unwrap().maps.insert(name.clone(), map);
         let error = store_record(client, &cycle()).await.unwrap_err();
-        assert!(
-            !error.is_transient() && error.to_string().contains(problem) && error.to_string().contains("delete it"),
-            "{error}"
-        );
+        assert!(!error.is_transient(), "{error}");
+        assert!(error.to_string().contains(problem), "{error}");
+        assert!(error.to_string().contains("delete it"), "{error}");
     }
 }
 

@@ -197,7 +197,7 @@ fn monitor_records(
         pods.retain(|pod| !pod.series.is_empty());
         MonitorRecord {
             name: monitor.name.clone(),
-            kind: monitor.source.kind().into(),
+            kind: monitor.source.kind(),
             samples: series.buckets().iter().map(|bucket| u64::from(bucket.count)).sum(),
             fired: status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired),
             width_milliseconds: series.width(),

@@ -156,7 +156,9 @@ fn text_format_includes_span_fields() {
         let _run = info_span!("run", run = "nightly").entered();
         tracing::info!("hello");
     });
-    assert!(text.contains("hello") && text.contains("run=\"nightly\"") && text.contains("INFO"), "{text}");
+    assert!(text.contains("hello"), "{text}");
+    assert!(text.contains("run=\"nightly\""), "{text}");
+    assert!(text.contains("INFO"), "{text}");
     let time = text.split(' ').next().expect("a time");
     assert!(time.ends_with('Z') && DateTime::parse_from_rfc3339(time).is_ok(), "{text}");
 }

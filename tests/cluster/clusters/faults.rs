@@ -160,7 +160,7 @@ async fn fault_whose_credentials_were_deleted_with_namespace_is_left_behind() {
 }
 
 #[tokio::test]
-async fn outage_that_delays_revert_is_not_recovery_time() {
+async fn rare_outage_that_delays_revert_is_not_recovery_time() {
     let namespace = Namespace::create("clusters").await;
     let other = RemoteAccount::create(&namespace).await;
     let mut proxy = TcpProxy::start(other.address()).await;

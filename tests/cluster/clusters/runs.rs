@@ -38,7 +38,9 @@ async fn steps_act_with_credentials_of_kubeconfig_and_leak_no_token() {
     let run = namespace.wait_until_finished("there").await;
     assert_eq!(phase(&run), RunPhase::Succeeded, "{}", message(&run));
     let cluster = run.status.as_ref().unwrap().clusters.iter().find(|cluster| cluster.name == "hub-b").unwrap().clone();
-    assert!(cluster.reachable && cluster.version.is_some() && cluster.latency_milliseconds.is_some(), "{cluster:?}");
+    assert!(cluster.reachable, "{cluster:?}");
+    assert!(cluster.version.is_some(), "{cluster:?}");
+    assert!(cluster.latency_milliseconds.is_some(), "{cluster:?}");
     let maps: Api<ConfigMap> = Api::namespaced(namespace.client.clone(), &namespace.name);
     let left = maps.get("left").await.unwrap();
     assert!(left.owner_references().is_empty());

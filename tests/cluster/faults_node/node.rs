@@ -154,7 +154,7 @@ async fn isolated_pod_reaches_no_other_pod() {
 }
 
 #[tokio::test]
-async fn dns_fault_survives_restart_of_container() {
+async fn rare_dns_fault_survives_restart_of_container() {
     let fixture = Fixture::create().await;
     // Only the first process ends, so the count belongs to a container that started during the fault.
     let script = format!(

@@ -75,7 +75,7 @@ async fn claim_on_larger_file_system_is_not_filled() {
         .team
         .apply(json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec}))
         .await;
-    let mut tenant = pod("tenant", "echo started; sleep 999");
+    let mut tenant = pod("tenant", "while sleep 0.2; do echo started; done");
     tenant["spec"]["volumes"][0] = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}});
     fixture.create_pod(tenant).await;
     fixture.wait_for_output("tenant", "started").await;

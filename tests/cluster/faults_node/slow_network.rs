@@ -83,7 +83,7 @@ async fn delay_of_host_ends_with_killed_helper_while_operator_is_down() {
 }
 
 #[tokio::test]
-async fn delay_ends_on_time_although_helper_is_frozen() {
+async fn rare_delay_ends_on_time_although_helper_is_frozen() {
     let mut fixture = create_client().await;
     fixture.inject("slow", delay(json!({"peerService": {"name": "cache"}}), "30s")).await;
     let uid = helper_uid(&fixture, &fixture.wait_until_injected("slow").await).await;

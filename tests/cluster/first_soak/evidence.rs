@@ -145,7 +145,7 @@ async fn report_counts_cycles_with_fault_and_zooms_in_browser() {
 }
 
 #[tokio::test]
-async fn missing_volume_and_rotated_log_are_named() {
+async fn rare_missing_volume_and_rotated_log_are_named() {
     let namespace = Namespace::create("pod-causes").await;
     let _operator = Operator::start(&namespace);
     let mut stuck = script("true");

@@ -6,7 +6,7 @@ use super::{operator, restricted_namespace, serve_with};
 use crate::support::{Namespace, phase, wait_for};
 use soak_api::{
     SoakRun,
-    checkpoint::{Quantity, RunPhase},
+    checkpoint::{Resource, RunPhase},
 };
 
 const NODE_SERVER: &str = "require('http').createServer((_, response) => response.end()).listen(8080);";
@@ -24,7 +24,7 @@ fn java(is_tmp_writable: bool) -> Value {
     json!({"image": "localhost/leaks-java:1", "command": ["/java/bin/java", "-cp", "/shop", "Shop", "heap"], "volumeMounts": mounts})
 }
 
-fn spec(requests: &[Value], duration: &str, monitors: Value) -> Value {
+fn spec(requests: &[Value], duration: &str, monitors: &Value) -> Value {
     json!({
         "loads": [{"name": "shop", "rate": 30 * requests.len(), "http": {"requests": requests, "timeout": "30s"}}],
         "phases": [{"name": "serve", "steps": [{"name": "serve", "sleep": {"duration": duration}}]}],
@@ -39,7 +39,7 @@ fn leak_monitor(name: &str) -> Value {
 /// Returns the names of the growing sites of the heap, or `None` if a monitor has measured no heap.
 fn heap_sites(run: &SoakRun, monitor: &str) -> Option<String> {
     let monitor = run.status.as_ref()?.monitors().iter().find(|it| it.name == monitor)?;
-    let heap = monitor.inspections.first()?.profile(&Quantity::Heap).filter(|heap| heap.total.last > 0.0)?;
+    let heap = monitor.inspections.first()?.series(&Resource::Heap).filter(|heap| heap.total.last > 0.0)?;
     Some(heap.sites.iter().map(|site| site.name.as_str()).collect())
 }
 
@@ -62,7 +62,7 @@ async fn heap_of_node_is_measured_and_own_profiler_keeps_running() {
     ];
     let _operator = operator(&namespace);
     let monitors = json!([leak_monitor("leaking"), leak_monitor("profiled")]);
-    namespace.create_run("node", spec(&requests, "10m", monitors)).await;
+    namespace.create_run("node", spec(&requests, "10m", &monitors)).await;
     let is_measured = |run: &SoakRun| {
         heap_sites(run, "leaking").is_some_and(|it| it.contains("server.js")) && heap_sites(run, "profiled").is_some()
     };
@@ -86,7 +86,7 @@ async fn class_of_jvm_is_named_and_read_only_tmp_is_reported_early() {
     serve_with(&namespace, "read-only", "read-only", java(false)).await;
     let _operator = operator(&namespace);
     let monitors = json!([leak_monitor("leaking"), leak_monitor("read-only")]);
-    namespace.create_run("jvm", spec(&[request], "10m", monitors)).await;
+    namespace.create_run("jvm", spec(&[request], "10m", &monitors)).await;
     let has_warning =
         |run: &SoakRun| run.status.as_ref().is_some_and(|it| it.message.contains("needs a writable /tmp"));
     namespace.wait_until("jvm", "named the obstacle", has_warning).await;
@@ -109,7 +109,7 @@ async fn node_that_exits_on_signal_gets_it_once_and_fails_nothing() {
     let alerts = json!([{"name": "Restarted", "when": "pod.restarted", "policy": "FailRun"}]);
     let health =
         json!({"name": "health", "podHealth": {"selector": {"matchLabels": {"leak": "exits"}}}, "alerts": alerts});
-    let mut spec = spec(&requests, "40s", json!([leak_monitor("exits"), health]));
+    let mut spec = spec(&requests, "40s", &json!([leak_monitor("exits"), health]));
     spec["criteria"] =
         json!({"checks": [{"name": "errors", "metric": "loads.shop", "statistic": "FailureRate", "max": "0%"}]});
     namespace.create_run("signal", spec).await;

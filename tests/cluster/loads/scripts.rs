@@ -59,7 +59,9 @@ async fn k6_splits_script_and_thresholds_judge_all_workers() {
     );
     let checks = run.status.as_ref().unwrap().check_results();
     let failed: Vec<_> = checks.iter().map(|it| &it.status).filter(|it| it.outcome != Outcome::Succeeded).collect();
-    assert!(checks.len() == 3 && failed.len() == 1 && failed[0].name.contains("http_req_failed"), "{checks:#?}");
+    assert!(checks.len() == 3, "{checks:#?}");
+    assert!(failed.len() == 1, "{checks:#?}");
+    assert!(failed[0].name.contains("http_req_failed"), "{checks:#?}");
     let (run, _) = web.finished("typo", RunPhase::Failed).await;
     assert!(message(&run).contains("script.js:1:28 Unexpected end"), "{}", message(&run));
     web.namespace.delete().await;
@@ -79,7 +81,9 @@ async fn locust_counts_each_request_and_merges_percentiles() {
     let (_, load) = web.finished("locust", RunPhase::Succeeded).await;
     let [home, broken, query] = ["home", "broken", "query"].map(|name| load.by_name[name].figures);
     assert_eq!([home.requests, broken.failures], [web.count("GET / 200").await, web.count("GET /broken").await]);
-    assert!(home.requests > 0 && home.failures == 0 && query.requests == 1000, "{load:?}");
+    assert!(home.requests > 0, "{load:?}");
+    assert!(home.failures == 0, "{load:?}");
+    assert!(query.requests == 1000, "{load:?}");
     for (measured, exact) in [(query.p50_seconds, 0.5), (query.p95_seconds, 0.95), (query.p99_seconds, 0.99)] {
         assert!((measured.unwrap() / exact - 1.0).abs() < 0.01, "{measured:?} instead of {exact}");
     }

@@ -244,7 +244,7 @@ async fn artifacts_are_stored_after_crash_and_without_secrets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_and_artifacts_are_stored_after_outage() {
+async fn rare_logs_and_artifacts_are_stored_after_outage() {
     let namespace = Namespace::create("store").await;
     let bucket = Bucket::start("later").await;
     bucket.create_secret(&namespace, SECRET).await;

@@ -102,7 +102,7 @@ async fn records_are_complete_after_interrupted_uploads() {
 }
 
 #[tokio::test]
-async fn records_are_complete_after_missing_responses() {
+async fn rare_records_are_complete_after_missing_responses() {
     check_fault("silent", Fault::Silent).await;
 }
 
@@ -112,7 +112,7 @@ async fn records_are_complete_after_server_restart() {
 }
 
 #[tokio::test]
-async fn records_are_complete_with_slow_store() {
+async fn rare_records_are_complete_with_slow_store() {
     let namespace = Namespace::create("store").await;
     let bucket = Bucket::start("slow").await;
     bucket.create_secret(&namespace, SECRET).await;

@@ -36,7 +36,7 @@ fn write(cluster: &ControlPlane, name: &str, content: &str) -> String {
 }
 
 #[tokio::test]
-async fn invalid_duration_without_admission_policy_fails_run() {
+async fn rare_invalid_duration_without_admission_policy_fails_run() {
     let (cluster, _operator) = start().await;
     let doctor = || String::from_utf8(cluster.plugin(&["doctor"]).stdout).unwrap();
     assert!(doctor().contains("The API server rejects invalid runs"), "{}", doctor());
@@ -64,7 +64,7 @@ async fn invalid_duration_without_admission_policy_fails_run() {
 }
 
 #[tokio::test]
-async fn run_and_schedule_with_same_name_keep_their_roles() {
+async fn rare_run_and_schedule_with_same_name_keep_their_roles() {
     let (cluster, _operator) = start().await;
     let mut run = spec(&json!({"name": "count", "list": {"apiVersion": "v1", "kind": "Secret"}}));
     run["serviceAccountName"] = "both".into();

@@ -9,7 +9,7 @@ use soak_api::{SoakSearch, checkpoint::RunPhase};
 use soak_fixtures::release::Release;
 
 #[tokio::test]
-async fn operator_without_crd_of_searches_serves_runs() {
+async fn rare_operator_without_crd_of_searches_serves_runs() {
     let release = &Release::all()[0];
     let cluster = ControlPlane::start(release, &release.objects()[..1]).await;
     cluster.kubectl(&["delete", "customresourcedefinition", "soaksearches.soak.dev"]);

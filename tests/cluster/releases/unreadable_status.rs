@@ -16,7 +16,7 @@ const CASES: [[&str; 5]; 5] = [
 ];
 
 #[tokio::test]
-async fn unreadable_status_is_counted_and_named_in_event() {
+async fn rare_unreadable_status_is_counted_and_named_in_event() {
     let release = &Release::all()[0];
     let mut objects = release.objects();
     for [kind, name, field, value, _] in CASES {

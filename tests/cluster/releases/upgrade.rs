@@ -56,6 +56,8 @@ async fn objects_of_format_4_work_after_upgrade() {
     let store = release.path("results/nightly").display().to_string();
     let stored = parse_json(&stdout(cluster.plugin(&["history", "nightly", "--json", "--from", &store])));
     assert_eq!(stored["runs"].as_array().unwrap().len(), 5, "{stored:#}");
+    let table = stdout(cluster.plugin(&["history", "nightly"]));
+    assert!(table.contains("/works failed in 4 of 4 cycles"), "{table}");
 
     let volume = cluster.directory.join("results");
     stdout(Command::new("cp").arg("-r").arg(release.path("results")).arg(&volume).output().unwrap());

@@ -232,7 +232,7 @@ fn monitor(monitor: u16, end: i64) -> MonitorRecord {
     };
     MonitorRecord {
         name: format!("resident-mb-{monitor}"),
-        kind: "promql".into(),
+        kind: soak_api::spec::monitor::MonitorKind::Promql,
         samples: u64::from(BUCKETS) * 5,
         fired: 0,
         width_milliseconds: width.unsigned_abs(),

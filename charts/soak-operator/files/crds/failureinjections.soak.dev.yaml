@@ -140,7 +140,7 @@ spec:
                           type: string
                         mode:
                           default: Node
-                          description: 'Mechanism that blocks the connections. `Node` (default): routes that a helper pod on the node adds. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
+                          description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
                           enum:
                           - Node
                           - NetworkPolicy
@@ -1293,7 +1293,7 @@ spec:
                     type: string
                   mode:
                     default: Node
-                    description: 'Mechanism that blocks the connections. `Node` (default): routes that a helper pod on the node adds. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
+                    description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
                     enum:
                     - Node
                     - NetworkPolicy

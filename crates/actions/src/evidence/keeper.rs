@@ -5,11 +5,15 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use chrono::{DateTime, SubsecRound, Utc};
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, Client, ResourceExt, api::DynamicObject, core::SelectorExt};
+use kube::{
+    Api, Client, ResourceExt,
+    api::{DynamicObject, LogParams},
+    core::SelectorExt,
+};
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinHandle, time::timeout};
 
-use super::{DistinctLines, Kept, MAX_PODS, SystemPods, describe_pod, is_of_system, secret_names};
+use super::{DistinctLines, Kept, MAX_PODS, SystemPods, current, describe_pod, is_of_system, previous, secret_names};
 use soak_api::{records::PodContainerRecord, spec::selector::Selector};
 use soak_limits::{clock, fair, memory::CacheMemory};
 use soak_net::cluster::{
@@ -82,7 +86,9 @@ impl Shared {
             // The end of the section reads the pods again, and reports the problems.
             let Ok(pods) = SystemPods::list(&self.selection).await else { continue };
             let mut records = pods.describe(MAX_PODS, self.since, &mut Vec::new()).await;
-            records.iter_mut().for_each(|record| record.at = Some(at));
+            for record in &mut records {
+                record.at = Some(at);
+            }
             let events = pods.events(self.since, &BTreeSet::new()).await.unwrap_or_default();
             self.change(pods.secret_names(), |kept| kept.add_failure(records, events));
         }
@@ -119,20 +125,7 @@ impl Shared {
         let mut record = describe_pod(&pod);
         record.at = Some(clock::now().trunc_subsecs(3));
         let name = pod.name_any();
-        let read = async |container: &mut PodContainerRecord| {
-            let [mut log, mut previous_log] = [DistinctLines::default(), DistinctLines::default()];
-            let read_previous = async {
-                if !container.last_state.is_empty() {
-                    _ = previous_log.read(&api, &name, super::previous(&container.name), None).await;
-                }
-            };
-            let params = kube::api::LogParams { follow: true, ..super::current(&container.name) };
-            let both = async { tokio::join!(log.read(&api, &name, params, Some(self.since)), read_previous) };
-            _ = timeout(FOLLOW_TIME, both).await;
-            container.log = log.into_text();
-            container.previous_log = previous_log.into_text();
-        };
-        join_all(record.containers.iter_mut().map(|container| read(container))).await;
+        join_all(record.containers.iter_mut().map(|container| follow_logs(&api, &name, container, self.since))).await;
         self.change(secret_names(&pod).collect(), |kept| kept.add_deleted(record));
     }
 
@@ -146,4 +139,19 @@ impl Shared {
             *kept = new;
         }
     }
+}
+
+/// Adds the logs of a container. The lines so far remain if it doesn't end in time.
+async fn follow_logs(api: &Api<Pod>, pod: &str, container: &mut PodContainerRecord, since: DateTime<Utc>) {
+    let mut log = DistinctLines::default();
+    let mut previous_log = DistinctLines::default();
+    let read_previous = async {
+        if !container.last_state.is_empty() {
+            _ = previous_log.read(api, pod, previous(&container.name), None).await;
+        }
+    };
+    let params = LogParams { follow: true, ..current(&container.name) };
+    _ = timeout(FOLLOW_TIME, async { tokio::join!(log.read(api, pod, params, Some(since)), read_previous) }).await;
+    container.log = log.into_text();
+    container.previous_log = previous_log.into_text();
 }

@@ -51,7 +51,7 @@ impl Kept {
         let mut pods = self.at_failure.clone();
         for later in self.deleted.iter().cloned().chain(current) {
             match pods.iter_mut().find(|pod| pod.uid == later.uid) {
-                Some(earlier) => *earlier = merge(std::mem::take(earlier), later),
+                Some(earlier) => *earlier = merge(earlier, &later),
                 None => pods.push(later),
             }
         }
@@ -75,10 +75,10 @@ fn restarts(pod: &PodRecord) -> u64 {
 }
 
 /// Returns the earlier state of a pod unless it has restarted since, with the logs of both times.
-fn merge(earlier: PodRecord, later: PodRecord) -> PodRecord {
-    let mut merged = if restarts(&later) > restarts(&earlier) { later.clone() } else { earlier.clone() };
+fn merge(earlier: &PodRecord, later: &PodRecord) -> PodRecord {
+    let mut merged = if restarts(later) > restarts(earlier) { later.clone() } else { earlier.clone() };
     for container in &mut merged.containers {
-        let [first, last] = [&earlier, &later].map(|pod| pod.containers.iter().find(|it| it.name == container.name));
+        let [first, last] = [earlier, later].map(|pod| pod.containers.iter().find(|it| it.name == container.name));
         if let Some((first, last)) = first.zip(last) {
             container.log = merge_logs(&first.log, &last.log);
         }

@@ -1,20 +1,15 @@
-//! Context in which faults are injected and reverted, and the limits that the administrator sets.
+//! Context in which faults are injected and reverted.
 
 use std::{
-    collections::BTreeSet,
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 
 use chrono::{DateTime, Utc};
 use kube::Client;
-use serde_json::{Value, json};
 
-use super::{InjectionError, revert::helper::HelperSettings};
-use soak_api::{
-    Reason, limits,
-    status::injection::{JournalEntry, MAX_TARGETS, ObjectRef, RevertAction},
-};
+use crate::{injection_error::InjectionError, injection_limits::InjectionLimits};
+use soak_api::status::injection::ObjectRef;
 use soak_limits::clock;
 use soak_net::{
     cluster::{
@@ -22,7 +17,7 @@ use soak_net::{
         client::Account,
         error::{ApiFailure, Class},
         kinds::group_version_kind,
-        object::{MAX_UID, ObjectClient, is_path_segment},
+        object::{ObjectClient, is_path_segment},
     },
     networks::Networks,
 };
@@ -33,10 +28,6 @@ use soak_plan::injection::InjectionPlan;
 pub const MAX_DECISION_AGE: Duration = Duration::from_secs(4);
 /// Message for an effect that would exceed [`MAX_DECISION_AGE`].
 pub(super) const TOO_SLOW: &str = "the API server responds too slowly to inject the fault safely; trying again";
-/// Maximum size of a journal as JSON. The journal is part of a status, so it must be small (S11).
-const MAX_JOURNAL_BYTES: usize = 256 * 1_024;
-/// Maximum nesting of a journal. The operator can't read a status with more than 120 levels.
-const MAX_JOURNAL_DEPTH: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InjectionIdentity {
@@ -64,134 +55,18 @@ impl InjectionIdentity {
     }
 }
 
-/// Limits that the administrator sets for all injections.
+/// Settings for helper pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InjectionLimits {
-    /// Label that a namespace must have so that injections can affect its objects. `None` allows all namespaces.
-    pub namespace_label: Option<(String, String)>,
-    /// Namespaces that no injection can affect.
-    pub protected_namespaces: BTreeSet<String>,
-    /// Whether injections can affect cluster-scoped objects, such as nodes.
-    pub allow_cluster_scoped: bool,
-    /// Maximum number of objects that one injection affects.
-    pub max_targets: usize,
-    /// Maximum percentage of the matching objects that one injection affects.
-    pub max_percent: usize,
-    /// Maximum number of injections that are active at the same time.
-    pub max_active: usize,
-    /// Maximum number of bytes that a fault uses in a volume or in the memory of a container.
-    pub max_bytes: u64,
-}
-
-impl Default for InjectionLimits {
-    fn default() -> Self {
-        Self {
-            namespace_label: Some(("soak.dev/injection".into(), "allowed".into())),
-            protected_namespaces: BTreeSet::from(["kube-system".to_owned()]),
-            allow_cluster_scoped: false,
-            max_targets: MAX_TARGETS,
-            max_percent: 100,
-            max_active: 64,
-            max_bytes: 100 << 30,
-        }
-    }
-}
-
-impl InjectionLimits {
-    /// Checks that injections can affect a namespace of a cluster. An empty name stands for cluster-scoped objects.
-    pub(crate) async fn check_allowed(&self, cluster: &Cluster, namespace: &str) -> Result<(), InjectionError> {
-        if namespace.is_empty() {
-            if self.allow_cluster_scoped {
-                return Ok(());
-            }
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                "injections can't affect cluster-scoped objects; the administrator can allow this with --injection-allow-cluster-scoped",
-            ));
-        }
-        if self.protected_namespaces.contains(namespace) {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("namespace {namespace} is protected"),
-            ));
-        }
-        let Some((key, value)) = &self.namespace_label else { return Ok(()) };
-        let labels = cluster.find_namespace(namespace).await?.and_then(|it| it.labels).unwrap_or_default();
-        if labels.get(key) == Some(value) {
-            return Ok(());
-        }
-        Err(InjectionError::permanent(
-            Reason::DeniedByPolicy,
-            format!("namespace {namespace} does not allow injections; it must exist and have the label {key}={value}"),
-        ))
-    }
-
-    /// Checks the number of selected objects against the limits.
-    pub(crate) fn check_share(&self, selected: usize, candidates: usize) -> Result<(), InjectionError> {
-        if selected > self.max_targets.min(MAX_TARGETS) {
-            let limit = self.max_targets.min(MAX_TARGETS);
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("the fault would affect {selected} objects, but the limit is {limit}; lower count or percent"),
-            ));
-        }
-        if candidates > 1 && selected * 100 > self.max_percent * candidates {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!(
-                    "the fault would affect {selected} of {candidates} objects, but the limit is {} percent; lower count or percent",
-                    self.max_percent
-                ),
-            ));
-        }
-        Ok(())
-    }
-
-    /// Checks that a journal fits into a status.
-    pub(crate) fn check_size(journal: &[JournalEntry]) -> Result<(), InjectionError> {
-        if journal.len() > MAX_TARGETS {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("the fault would change {} objects, but the limit is {MAX_TARGETS}", journal.len()),
-            ));
-        }
-        if journal.iter().any(|entry| entry.target.uid.len() > MAX_UID) {
-            return Err(InjectionError::permanent(
-                Reason::Invalid,
-                format!("the UID of a target must have at most {MAX_UID} bytes"),
-            ));
-        }
-        let text = serde_json::to_vec(journal).unwrap_or_default();
-        let bytes = text.len();
-        // A patch can have to create all parents of each field.
-        let parents = |entry: &JournalEntry| match &entry.revert {
-            RevertAction::Fields { fields, .. } => fields.iter().map(|it| it.path.matches('/').skip(1).count()).sum(),
-            _ => 0,
-        };
-        let memory = limits::tree_bytes(&text).max(limits::OBJECT * journal.iter().map(parents).sum::<usize>());
-        // The status has to remain readable, or the fault would never be reverted.
-        if bytes > MAX_JOURNAL_BYTES || memory > limits::MAX_TREE / 2 {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("the journal is too large ({bytes} bytes); select fewer objects or smaller fields"),
-            ));
-        }
-        if depth(&json!(journal)) > MAX_JOURNAL_DEPTH {
-            return Err(InjectionError::permanent(
-                Reason::DeniedByPolicy,
-                format!("the journal would have more than {MAX_JOURNAL_DEPTH} levels; select fields with less nesting"),
-            ));
-        }
-        Ok(())
-    }
-}
-
-fn depth(value: &Value) -> usize {
-    match value {
-        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
-        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        _ => 0,
-    }
+pub struct HelperSettings {
+    /// Namespace of the helper pods. Its Pod Security level must allow privileged pods.
+    pub namespace: String,
+    /// Service account in this namespace that creates, watches and deletes helper pods. The pods themselves have the service account
+    /// `default`.
+    pub service_account: String,
+    /// Image of the operator.
+    pub image: String,
+    /// Names of the Secrets with which pods pull that image.
+    pub pull_secrets: Vec<String>,
 }
 
 /// Settings of the operator that apply to all faults.

@@ -3,7 +3,7 @@
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-use super::{InjectionError, revert::rollback::partition};
+use super::{InjectionError, mechanisms::rollback::partition};
 use soak_api::{
     Reason,
     status::injection::{FieldChange, JournalEntry, RevertAction},

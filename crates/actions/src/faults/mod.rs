@@ -1,4 +1,4 @@
-//! Injects faults into a cluster and reverts them. Each kind of fault and each way to revert has its own file.
+//! Injects faults into a cluster and reverts them. Each kind of fault and each mechanism has its own file.
 //!
 //! A kind of fault ([`FaultKind`]) plans journal entries and changes nothing. [`inject`] and [`revert`] need only these entries, so a fault
 //! can be reverted without its spec. Both are idempotent, read the current state first, and change only the object with the recorded UID.
@@ -9,9 +9,9 @@ mod context;
 mod gitops;
 mod irreversible;
 pub(crate) mod kinds;
+pub(crate) mod mechanisms;
 mod recovery;
 mod restricted_pod;
-pub(crate) mod revert;
 mod selection;
 mod topology;
 
@@ -21,6 +21,7 @@ use chrono::{DateTime, Utc};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::{Client, Resource, api::DynamicObject, core::Selector};
 
+use crate::injection_error::InjectionError;
 use context::TOO_SLOW;
 use soak_api::{
     Reason, each_fault,
@@ -39,9 +40,9 @@ use soak_plan::{
     protocol::injection::{EntryObservation, TargetSearch},
 };
 
-pub use context::{FaultContext, FaultSettings, InjectionIdentity, InjectionLimits, MAX_DECISION_AGE};
+pub use crate::injection_limits::InjectionLimits;
+pub use context::{FaultContext, FaultSettings, HelperSettings, InjectionIdentity, MAX_DECISION_AGE};
 pub use recovery::{RecoveryWatch, check_effect, check_recovery};
-pub use revert::helper::HelperSettings;
 
 /// Maximum duration of a check whether a fault still exists.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,56 +51,6 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 fn parse_selector(field: &str, selector: &LabelSelector) -> Result<Selector, InjectionError> {
     selector::parse(selector)
         .map_err(|problem| InjectionError::permanent(Reason::InvalidSpec, format!("{field}: {problem}")))
-}
-
-/// Reason why a fault can't be injected.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum InjectionError {
-    /// Retrying does not help.
-    Permanent {
-        /// Machine-readable reason in CamelCase.
-        reason: Reason,
-        /// Problem and how to fix it.
-        message: String,
-    },
-    /// No object matches. `onNoTarget` determines what happens.
-    NoMatch { message: String },
-    /// The injection can succeed later.
-    Temporary {
-        /// Machine-readable reason in CamelCase.
-        reason: Reason,
-        message: String,
-    },
-}
-
-impl InjectionError {
-    pub(crate) fn permanent(reason: impl Into<Reason>, message: impl Into<String>) -> Self {
-        Self::Permanent { reason: reason.into(), message: message.into() }
-    }
-}
-
-impl From<ApiFailure> for InjectionError {
-    fn from(failure: ApiFailure) -> Self {
-        let reason = failure.class.reason();
-        // GitOps tools apply permissions and service accounts in any order, so they may still be created.
-        let may_be_temporary =
-            matches!(failure.class, Class::Forbidden | Class::ImpersonationDenied | Class::AccountMissing);
-        if failure.class.is_transient() || may_be_temporary {
-            Self::Temporary { reason, message: failure.message }
-        } else {
-            Self::Permanent { reason, message: failure.message }
-        }
-    }
-}
-
-impl From<InjectionError> for TargetSearch {
-    fn from(error: InjectionError) -> Self {
-        match error {
-            InjectionError::Permanent { reason, message } => Self::Rejected { reason, message },
-            InjectionError::NoMatch { message } => Self::NoMatch { message },
-            InjectionError::Temporary { reason, message } => Self::NotYet { reason, message },
-        }
-    }
 }
 
 /// Plans a kind of fault.
@@ -171,13 +122,13 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             None => not_started("the spec is invalid"),
         },
         RevertAction::Fields { subresource, fields, .. } => {
-            revert::fields::inject(ctx, entry, subresource, fields).await
+            mechanisms::fields::inject(ctx, entry, subresource, fields).await
         }
-        RevertAction::Restore { .. } => revert::restore::inject(ctx, entry).await,
-        RevertAction::Created(object) => revert::created::inject(ctx, entry, object).await,
-        RevertAction::Toxic(toxic_ref) => revert::toxic::inject(ctx, toxic_ref).await,
-        RevertAction::Helper(task) => revert::helper::inject(ctx, entry, task).await,
-        RevertAction::Fill(task) => revert::fill::inject(ctx, entry, task).await,
+        RevertAction::Restore { .. } => mechanisms::restore::inject(ctx, entry).await,
+        RevertAction::Created(object) => mechanisms::created::inject(ctx, entry, object).await,
+        RevertAction::Toxic(toxic_ref) => mechanisms::toxic::inject(ctx, toxic_ref).await,
+        RevertAction::Helper(task) => mechanisms::helper::inject(ctx, entry, task).await,
+        RevertAction::Fill(task) => mechanisms::fill::inject(ctx, entry, task).await,
     }
 }
 
@@ -193,12 +144,12 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
     let (object, result) = match &entry.revert {
         _ if entry.is_canary => return None,
         RevertAction::Nothing => return None,
-        RevertAction::Toxic(toxic_ref) => return revert::toxic::check(ctx, toxic_ref).await,
-        RevertAction::Helper(task) => return revert::helper::check(ctx, entry, task).await,
-        RevertAction::Fill(task) => (&entry.target, revert::fill::check(ctx, entry, task).await),
-        RevertAction::Fields { fields, .. } => (&entry.target, revert::fields::check(ctx, entry, fields).await),
-        RevertAction::Restore { .. } => (&entry.target, revert::restore::check(ctx, entry).await),
-        RevertAction::Created(created) => (&created.object, revert::created::check(ctx, entry, created).await),
+        RevertAction::Toxic(toxic_ref) => return mechanisms::toxic::check(ctx, toxic_ref).await,
+        RevertAction::Helper(task) => return mechanisms::helper::check(ctx, entry, task).await,
+        RevertAction::Fill(task) => (&entry.target, mechanisms::fill::check(ctx, entry, task).await),
+        RevertAction::Fields { fields, .. } => (&entry.target, mechanisms::fields::check(ctx, entry, fields).await),
+        RevertAction::Restore { .. } => (&entry.target, mechanisms::restore::check(ctx, entry).await),
+        RevertAction::Created(created) => (&created.object, mechanisms::created::check(ctx, entry, created).await),
     };
     match result {
         Err(failure) if matches!(failure.class, Class::Transient | Class::Forbidden | Class::ImpersonationDenied) => {
@@ -217,15 +168,15 @@ pub fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
 /// Reverts the fault of a journal entry and confirms the result. Succeeds also if the fault was never injected.
 pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
     match &entry.revert {
-        RevertAction::Nothing => revert::deletion::check_deleted(ctx, entry).await,
+        RevertAction::Nothing => mechanisms::deletion::check_deleted(ctx, entry).await,
         RevertAction::Fields { subresource, fields, managers } => {
-            revert::fields::revert(ctx, entry, subresource, fields, managers).await
+            mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await
         }
-        RevertAction::Restore { manifest } => revert::restore::revert(ctx, entry, manifest).await,
-        RevertAction::Created(object) => revert::created::revert(ctx, object).await,
-        RevertAction::Toxic(toxic_ref) => revert::toxic::revert(ctx, entry, toxic_ref).await,
-        RevertAction::Helper(task) => revert::helper::revert(ctx, entry, task).await,
-        RevertAction::Fill(task) => revert::fill::revert(ctx, entry, task).await,
+        RevertAction::Restore { manifest } => mechanisms::restore::revert(ctx, entry, manifest).await,
+        RevertAction::Created(object) => mechanisms::created::revert(ctx, object).await,
+        RevertAction::Toxic(toxic_ref) => mechanisms::toxic::revert(ctx, entry, toxic_ref).await,
+        RevertAction::Helper(task) => mechanisms::helper::revert(ctx, entry, task).await,
+        RevertAction::Fill(task) => mechanisms::fill::revert(ctx, entry, task).await,
     }
 }
 

@@ -18,7 +18,10 @@ use super::{
     logs::LogWatch,
     pods, promql, usage,
 };
-use crate::{connection::Access, steps::objects::manifest::restore_strings};
+use crate::{
+    connection::{Access, empty_response},
+    steps::objects::manifest::restore_strings,
+};
 use soak_api::{
     names::label,
     records::MatchedLine,
@@ -330,11 +333,6 @@ impl Fetcher {
         let sample = (timed_out || response["status"] != json!(0)).then(|| f64::from(millis));
         Ok(Some(with_cluster(&cluster_name, vec![Subject { name: String::new(), sample, value: response }])))
     }
-}
-
-/// Returns the response that stands for a failed request.
-pub(crate) fn empty_response(error: &str) -> Value {
-    json!({"status": 0, "headers": {}, "body": "", "json": null, "error": error})
 }
 
 /// Returns the named object, with the value null if it does not exist, or all objects with the labels.

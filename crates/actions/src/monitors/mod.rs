@@ -46,7 +46,6 @@ use soak_net::{
 };
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
-pub(crate) use fetch::empty_response;
 pub use inspectors::{InspectorNames, InspectorSettings, Redact, Signals, stop_inspectors};
 
 /// Minimum time between evaluations that are caused by changes of a watched object.

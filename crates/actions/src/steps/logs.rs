@@ -356,11 +356,9 @@ mod tests {
     #[test]
     fn error_message_instead_of_log_is_recognized() {
         let log = log_of("start\nother line\n", 10);
-        assert!(
-            log.contains_at(0, b"start\nother line\n")
-                && log.contains_at(6, b"other")
-                && log.contains_at(100, b"later")
-        );
+        assert!(log.contains_at(0, b"start\nother line\n"));
+        assert!(log.contains_at(6, b"other"));
+        assert!(log.contains_at(100, b"later"));
         assert!(!log.contains_at(0, b"unable to retrieve") && !log.contains_at(6, b"start"));
         assert!(check_log(b"unable to retrieve container logs for containerd://4f").is_err());
         assert!(check_log(b"unable to retrieve container logs for my pod\n").is_ok());
@@ -380,11 +378,9 @@ mod tests {
     fn tail_of_long_log_equals_tail_from_server() {
         let lines = numbered(3_000, |number| format!("line {number}\n"));
         let end = log_of(&lines, 8_192).tail();
-        assert!(
-            end.truncated && end.text.starts_with("line 2950\n") && end.text.ends_with("line 2999\n"),
-            "{}",
-            end.text
-        );
+        assert!(end.truncated, "{}", end.text);
+        assert!(end.text.starts_with("line 2950\n"), "{}", end.text);
+        assert!(end.text.ends_with("line 2999\n"), "{}", end.text);
         assert_eq!(log_of("one\ntwo", 8_192).tail(), LogTail { text: "one\ntwo".into(), truncated: false });
     }
 

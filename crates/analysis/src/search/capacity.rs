@@ -60,7 +60,9 @@ mod tests {
         for capacity in 10..1_000 {
             let (state, runs) = search(|load, _| load <= capacity);
             let (holds, fails) = state.holds.zip(state.fails).unwrap();
-            assert!(holds <= capacity && capacity < fails && fails - holds <= (holds / 20).max(1), "{state:?}");
+            assert!(holds <= capacity, "{state:?}");
+            assert!(capacity < fails, "{state:?}");
+            assert!(fails - holds <= (holds / 20).max(1), "{state:?}");
             assert!(runs.iter().all(|(load, _)| *load <= 2 * capacity), "{runs:?}");
         }
     }

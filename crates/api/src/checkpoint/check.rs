@@ -7,7 +7,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{LeakEvidence, Outcome, RunPhase, RunState, SampledTime};
-use crate::spec::criteria::{Percentile, Statistic};
+use crate::{
+    MetricName,
+    spec::criteria::{Percentile, Statistic},
+};
 use soak_analysis::window::{Batch, Windows};
 
 /// Outcome of a check or a coverage condition, with its explanation.
@@ -82,6 +85,11 @@ pub struct Evidence {
 }
 
 impl Evidence {
+    /// Returns the parsed name of the metric.
+    pub fn metric_name(&self) -> MetricName<'_> {
+        MetricName::parse(&self.metric)
+    }
+
     /// Returns the [name of the quantity](quantity_name) that the check has measured.
     pub fn quantity(&self) -> String {
         quantity_name(&self.metric, self.of, &self.during)

@@ -12,7 +12,7 @@ use soak_analysis::Series;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(from = "String", into = "String")]
 #[schemars(inline)]
-pub enum Quantity {
+pub enum Resource {
     /// Goroutines of a Go program.
     Goroutines,
     /// Open sockets.
@@ -31,8 +31,8 @@ pub enum Quantity {
     Memory,
 }
 
-impl Quantity {
-    /// All quantities except gauges, with their names.
+impl Resource {
+    /// All resources except gauges, with their names.
     pub const BUILT_IN: [(&'static str, Self); 7] = [
         ("goroutines", Self::Goroutines),
         ("sockets", Self::Sockets),
@@ -54,7 +54,7 @@ impl Quantity {
     }
 }
 
-impl fmt::Display for Quantity {
+impl fmt::Display for Resource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Gauge(name) => write!(f, "{}{name}", Self::GAUGES),
@@ -63,16 +63,16 @@ impl fmt::Display for Quantity {
     }
 }
 
-impl From<String> for Quantity {
+impl From<String> for Resource {
     fn from(name: String) -> Self {
-        let built_in = Self::BUILT_IN.into_iter().find(|(it, _)| *it == name).map(|(_, quantity)| quantity);
+        let built_in = Self::BUILT_IN.into_iter().find(|(it, _)| *it == name).map(|(_, resource)| resource);
         built_in.unwrap_or_else(|| Self::Gauge(name.strip_prefix(Self::GAUGES).unwrap_or(&name).to_owned()))
     }
 }
 
-impl From<Quantity> for String {
-    fn from(quantity: Quantity) -> Self {
-        quantity.to_string()
+impl From<Resource> for String {
+    fn from(resource: Resource) -> Self {
+        resource.to_string()
     }
 }
 
@@ -200,9 +200,10 @@ pub struct Site {
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Profile {
+pub struct ResourceSeries {
     /// Resource that was measured.
-    pub quantity: Quantity,
+    #[serde(rename = "quantity")]
+    pub resource: Resource,
     /// Sum of all sites, except for ignored ones.
     pub total: Track,
     /// Highest possible value.
@@ -214,7 +215,7 @@ pub struct Profile {
     pub gap: Option<Gap>,
 }
 
-impl Profile {
+impl ResourceSeries {
     /// Maximum number of sites.
     pub const MAX_SITES: usize = 10;
     /// Maximum number of frames of a stack.
@@ -289,23 +290,24 @@ pub struct Inspection {
     pub usual_pods: u32,
     /// Duration of the latest forced collection in milliseconds.
     pub pause_milliseconds: u32,
-    /// Latest profile of each quantity, in the order of the quantities.
-    pub profiles: Vec<Profile>,
+    /// Latest series of each resource, in the order of the resources.
+    #[serde(rename = "profiles")]
+    pub all_series: Vec<ResourceSeries>,
 }
 
 impl Inspection {
     /// Minimum factor by which the time until the next forced collection exceeds the pause of the last one.
     pub const MIN_REST_FACTOR: u32 = 30;
-    /// Returns the profile of a quantity.
-    pub fn profile(&self, quantity: &Quantity) -> Option<&Profile> {
-        self.profiles.iter().find(|it| it.quantity == *quantity)
+    /// Returns the series of a resource.
+    pub fn series(&self, resource: &Resource) -> Option<&ResourceSeries> {
+        self.all_series.iter().find(|it| it.resource == *resource)
     }
 
     /// Removes the stacks, and all sites but the first two.
     pub(super) fn drop_details(&mut self) {
-        for profile in &mut self.profiles {
-            profile.sites.truncate(2);
-            profile.sites.iter_mut().for_each(|site| site.stack.clear());
+        for series in &mut self.all_series {
+            series.sites.truncate(2);
+            series.sites.iter_mut().for_each(|site| site.stack.clear());
         }
     }
 }
@@ -316,7 +318,7 @@ impl Inspection {
 #[serde(default, rename_all = "camelCase")]
 pub struct LeakEvidence {
     /// Resource that leaks or may leak, such as `heap`. Unset if the check succeeds.
-    pub resource: Option<Quantity>,
+    pub resource: Option<Resource>,
     /// Function, class, file or peer that holds the growing part.
     pub site: Option<String>,
     /// Growth for each request of the run's only load.

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
-use crate::format;
+use crate::{format, spec::load::GeneratorKind};
 use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
@@ -255,7 +255,7 @@ pub struct LoadStatus {
     /// Name of the load or of its step.
     pub name: String,
     /// `http`, `grpc`, `tcp`, `k6` or `locust`.
-    pub generator: String,
+    pub generator: GeneratorKind,
     /// Requested number of workers.
     pub workers: u32,
     /// Workers, while the load is requested or stopping.

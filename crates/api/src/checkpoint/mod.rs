@@ -39,7 +39,7 @@ pub use check::{
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use encoding::{CheckpointError, LATEST_VERSION};
-pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Profile, Quantity, Runtime, Site, Track};
+pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Resource, ResourceSeries, Runtime, Site, Track};
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use super::{Environment, MetricSummary, RunRef, SuccessRate, SummaryRecord, Verdict, text::json};
+use super::{EntryCauses, Environment, MetricSummary, RunRef, SuccessRate, SummaryRecord, Verdict, text::json};
 use crate::{
     ObjectStore, Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, RunPhase},
@@ -45,6 +45,8 @@ pub struct HistoryEntry {
     /// Images of the system under test. Empty if they are unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<String>,
+    /// Failures that explain a failed run. Unset in the entries of older releases.
+    pub causes: Option<EntryCauses>,
     /// Place of the records. Unset for ConfigMaps, which are deleted with the run.
     pub object_store: Option<ObjectStore>,
 }
@@ -79,15 +81,22 @@ impl From<&SummaryRecord> for HistoryEntry {
             metrics: summary.metrics.iter().map(|metric| MetricSummary { series: None, ..metric.clone() }).collect(),
             environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
             images: summary.tested_images(),
+            causes: EntryCauses::of(summary),
             object_store: None,
         }
     }
 }
 
 impl HistoryEntry {
-    /// Returns the parts of the summary that trends and baselines need.
+    /// Returns the parts of the summary that trends, baselines and the first sentence need.
     pub fn to_summary(&self) -> SummaryRecord {
+        let EntryCauses { setup, cleanup, failed_cycles, alerts, monitors } = self.causes.clone().unwrap_or_default();
         SummaryRecord {
+            setup,
+            cleanup,
+            recent_cycles: failed_cycles,
+            alerts,
+            monitors,
             run: self.run.clone(),
             verdict: self.verdict.clone(),
             started_at: Some(self.started_at.unwrap_or(self.created_at)),
@@ -124,7 +133,10 @@ impl HistoryEntry {
             self.environment = None;
             return true;
         }
-        self.images.pop().is_some() || self.metrics.pop().is_some() || self.checks.pop().is_some()
+        self.causes.take().is_some()
+            || self.images.pop().is_some()
+            || self.metrics.pop().is_some()
+            || self.checks.pop().is_some()
     }
 
     /// Returns whether the run has tested the system, and has succeeded.
@@ -138,20 +150,6 @@ impl HistoryEntry {
             Cause::Other => FailureKind::Reason(&self.verdict.reason),
             cause => FailureKind::Part(cause),
         })
-    }
-
-    /// Returns the sentence that explains the verdict, without a period.
-    pub fn sentence(&self) -> String {
-        let is_cause =
-            |it: &&CheckResult| matches!(&self.verdict.cause, Cause::Check { check } if *check == it.status.name);
-        let mut sentence = match self.checks.iter().find(is_cause) {
-            Some(CheckResult { status, .. }) => format!("check {} failed: {}", status.name, status.message),
-            None => self.verdict.message.clone(),
-        };
-        if let Some(first) = sentence.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
-        sentence.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 }
 

@@ -9,6 +9,7 @@ use super::{
     record::{CycleRecord, CycleSchema, Environment, LogRecord, PhaseRecord, RunRef, StepRecord},
 };
 use crate::{
+    MetricName, RequestFigure,
     checkpoint::{
         FailedPods, Failure, Metric, Outcome, OutputValue, PhaseStatus, PreviousAttempt, RunState, SectionKind,
         SectionStatus, StepState, StepStatus,
@@ -244,8 +245,10 @@ impl SummaryRecord {
     /// Creates the part of a summary that the status of a run contains. The run can still be active.
     pub fn from_status(run: RunRef, status: &RunState) -> Self {
         let loads: Vec<LoadRecord> = status.loads.iter().map(LoadRecord::for_summary).collect();
-        let requests = loads.iter().flat_map(LoadRecord::metrics);
-        let latencies = requests.filter_map(|(name, it)| latency_summary(&name, &it.latency));
+        let latencies = loads.iter().flat_map(|load| {
+            let name = |request| MetricName::Load { load: &load.name, request, figure: RequestFigure::Latency };
+            load.results().filter_map(move |(request, it)| latency_summary(name(request), &it.latency))
+        });
         Self {
             run,
             verdict: Verdict {
@@ -285,14 +288,13 @@ fn metric_summary(metric: &Metric) -> Option<MetricSummary> {
     })
 }
 
-fn latency_summary(requests: &str, latency: &Histogram) -> Option<MetricSummary> {
+fn latency_summary(name: MetricName<'_>, latency: &Histogram) -> Option<MetricSummary> {
     let [min, p50, p90, p95, p99, max] =
         [0.0, 0.5, 0.9, 0.95, 0.99, 1.0].map(|q| latency.quantile(q).unwrap_or_default());
-    let (name, count, mean) = (format!("{requests}.latency"), latency.count(), latency.mean()?);
     Some(MetricSummary {
-        name,
-        count,
-        mean,
+        name: name.to_string(),
+        count: latency.count(),
+        mean: latency.mean()?,
         min,
         max,
         p50,

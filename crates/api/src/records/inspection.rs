@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::SeriesRecord;
-use crate::checkpoint::{Frame, Inspection, Profile, Quantity, Runtime, Site};
+use crate::checkpoint::{Frame, Inspection, Resource, ResourceSeries, Runtime, Site};
 
 /// Resources of a container between two restarts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -29,7 +29,7 @@ pub struct InspectionRecord {
 #[serde(rename_all = "camelCase")]
 pub struct ProfileRecord {
     /// Name of the resource, such as `heap` or `gauges.queue_length`.
-    pub resource: Quantity,
+    pub resource: Resource,
     /// First sample.
     pub first: f64,
     /// Latest sample.
@@ -80,8 +80,8 @@ impl From<&Inspection> for InspectionRecord {
             first: track.first,
             last: track.last,
         };
-        let profile = |Profile { quantity, total, limit, sites, gap }: &Profile| ProfileRecord {
-            resource: quantity.clone(),
+        let profile = |ResourceSeries { resource, total, limit, sites, gap }: &ResourceSeries| ProfileRecord {
+            resource: resource.clone(),
             first: total.first,
             last: total.last,
             limit: *limit,
@@ -94,7 +94,7 @@ impl From<&Inspection> for InspectionRecord {
             restarts: inspection.restarts,
             runtime: inspection.runtime,
             ran_out_of_memory: inspection.ran_out_of_memory,
-            profiles: inspection.profiles.iter().map(profile).collect(),
+            profiles: inspection.all_series.iter().map(profile).collect(),
         }
     }
 }

@@ -8,7 +8,11 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checkpoint::{LoadResults, LoadStatus};
+use crate::{
+    MetricName,
+    checkpoint::{LoadResults, LoadStatus},
+    spec::load::GeneratorKind,
+};
 use soak_analysis::load::{Histogram, Point, Tally, path_of};
 
 /// Number and latency of requests. Failed requests never lower the latency. It is unset if no request has succeeded.
@@ -121,7 +125,8 @@ pub struct LoadRecord {
     /// Name of the load or of its step.
     pub name: String,
     /// `http`, `grpc`, `tcp`, `k6` or `locust`.
-    pub generator: String,
+    #[schemars(with = "String")]
+    pub generator: GeneratorKind,
     /// Number of workers.
     pub workers: u32,
     /// Time for which the load was requested, without warm-ups and suspensions.
@@ -175,7 +180,7 @@ impl LoadRecord {
         Self {
             name: load.name.clone(),
             by_path: paths.map(|path| (path.to_owned(), (&results.select(Some(path))).into())).collect(),
-            generator: load.generator.clone(),
+            generator: load.generator,
             workers: load.workers,
             seconds: results.seconds(load.workers),
             total: (&results.total()).into(),
@@ -210,11 +215,20 @@ impl LoadRecord {
         self.by_name.iter().filter(|(name, _)| !self.by_path.contains_key(*name)).chain(&self.by_path)
     }
 
-    /// Returns the results of all requests and of each name, each with the start of its metrics.
-    pub fn metrics(&self) -> impl Iterator<Item = (String, &RequestsRecord)> {
-        let named =
-            self.selections().map(|(name, requests)| (format!("loads.{}.requests.{name}", self.name), requests));
-        std::iter::once((format!("loads.{}", self.name), &self.total)).chain(named)
+    /// Returns the results of all requests, and then those of each name.
+    pub fn results(&self) -> impl Iterator<Item = (Option<&str>, &RequestsRecord)> {
+        let named = self.selections().map(|(name, requests)| (Some(name.as_str()), requests));
+        std::iter::once((None, &self.total)).chain(named)
+    }
+
+    /// Returns the results that a metric reads, if it belongs to this load.
+    pub fn results_of(&self, metric: MetricName<'_>) -> Option<&RequestsRecord> {
+        match metric {
+            MetricName::Load { load, request, .. } if load == self.name => {
+                self.results().find(|(name, _)| *name == request).map(|(_, requests)| requests)
+            }
+            _ => None,
+        }
     }
 
     /// Removes the largest details.

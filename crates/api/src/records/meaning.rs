@@ -1,10 +1,10 @@
 //! Meaning of a verdict for the system under test. Reports, notifications and the terminal share it.
 
-use super::{LoadRecord, Verdict};
+use super::LoadRecord;
 use crate::{
-    Reason, RunState,
-    checkpoint::{Cause, CheckResult, RunPhase},
-    spec::criteria::Statistic,
+    MetricName, RunState,
+    checkpoint::{CheckResult, RunPhase},
+    spec::{criteria::Statistic, monitor::MonitorKind},
 };
 
 /// Note on the memory that `podUsage` monitors measure.
@@ -15,44 +15,13 @@ pub const NO_WORK: &str = "no work was tested, because the run sends no load";
 
 /// Returns whether a run without loads only waits and disturbs pods while it searches their logs or leaks. The arguments are the kinds of
 /// the steps of its cycles, and those of its monitors.
-pub fn only_watches(steps: &[&str], monitors: &[&str]) -> bool {
+pub fn only_watches(steps: &[&str], monitors: &[MonitorKind]) -> bool {
     steps.contains(&"sleep")
         && steps.iter().all(|kind| ["assert", "inject", "patch", "sleep", "wait"].contains(kind))
-        && monitors.iter().any(|kind| ["podLeaks", "podLogs"].contains(kind))
-}
-
-impl Reason {
-    /// Returns whether a run that fails for this reason has found that the system under test misses its criteria.
-    pub const fn judges_system(&self) -> bool {
-        matches!(
-            self,
-            Self::CriteriaNotMet
-                | Self::FailurePolicyExceeded
-                | Self::AlertFiring
-                | Self::DeadlineExceeded
-                | Self::CleanupFailed
-        )
-    }
-}
-
-impl Verdict {
-    /// Returns whether the run has failed because of its spec or its environment, after a number of cycles.
-    pub fn is_missing(&self, cycles: u32) -> bool {
-        // A load that has worked fails because of its requests, or because its script says so.
-        let is_load_verdict =
-            self.reason == Reason::LoadFailed && (cycles > 0 || matches!(self.cause, Cause::FailedRequests { .. }));
-        self.phase == RunPhase::Failed && !self.reason.judges_system() && !is_load_verdict
-    }
+        && monitors.iter().any(|kind| [MonitorKind::PodLeaks, MonitorKind::PodLogs].contains(kind))
 }
 
 impl RunState {
-    /// Returns whether the run has [no verdict](Verdict::is_missing) although it has failed.
-    pub fn lacks_verdict(&self) -> bool {
-        let verdict =
-            Verdict { phase: self.phase, reason: self.reason.clone(), message: String::new(), cause: self.cause() };
-        verdict.is_missing(self.cycles.completed)
-    }
-
     /// Returns [`find_untested`] for a run that has succeeded with at least one cycle.
     pub fn untested(&self) -> Vec<String> {
         if self.phase != RunPhase::Succeeded || self.cycles.completed == 0 {
@@ -69,7 +38,7 @@ pub fn find_untested(loads: &[&LoadRecord], has_fault: bool, checks: &[CheckResu
     let has_leak_check = checks.iter().map(|check| &check.evidence).any(|evidence| {
         evidence.leak.is_some()
             || evidence.statistic == Some(Statistic::GrowthPerHour)
-                && ["monitors.", "steps."].iter().any(|prefix| evidence.metric.starts_with(prefix))
+                && matches!(evidence.metric_name(), MetricName::Monitor { .. } | MetricName::Output { .. })
     });
     let missing = [(loads.is_empty(), "no load"), (!has_fault, "no fault"), (!has_leak_check, "no leak check")];
     let unjudged =

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
-    Reason,
+    MetricName, Reason, RequestFigure,
     checkpoint::{Outcome, OutputValue},
     outages,
     spec::{load::MAX_LOADS, step::InjectStep},
@@ -62,12 +62,12 @@ impl CycleRecord {
             return all.list;
         }
         if self.outcome == Outcome::Succeeded {
-            all.add_duration("cycle".into(), self.seconds, &self.phases);
+            all.add_duration(MetricName::Cycle.to_string(), self.seconds, &self.phases);
         }
         for phase in &self.phases {
             // A phase whose condition is false succeeds without a step.
             if phase.outcome == Outcome::Succeeded && phase.steps.iter().any(|step| step.state.has_run()) {
-                let metric = format!("phases.{}", cut(&phase.name, MAX_NAME_BYTES));
+                let metric = MetricName::Phase(&cut(&phase.name, MAX_NAME_BYTES)).to_string();
                 all.add_duration(metric, phase.seconds, std::slice::from_ref(phase));
             }
         }
@@ -107,17 +107,22 @@ impl Measurements {
     }
 
     fn add_load(&mut self, load: &LoadRecord) {
-        for (prefix, requests) in load.metrics().take(2 * MAX_NAMES + 2) {
-            let (prefix, figures) = (cut(&prefix, 2 * MAX_NAME_BYTES), &requests.figures);
-            self.entry(format!("{prefix}.latency")).values.extend(requests.latency.short_values());
-            for (name, value) in [("rate", figures.rate(load.seconds)), ("failureRate", figures.failure_rate())] {
-                self.entry(format!("{prefix}.{name}")).values.extend(value.map(|value| (value, 1)));
+        let name = cut(&load.name, MAX_NAME_BYTES);
+        for (request, requests) in load.results().take(2 * MAX_NAMES + 2) {
+            let request = request.map(|request| cut(request, 2 * MAX_NAME_BYTES));
+            let metric = |figure| MetricName::Load { load: &name, request: request.as_deref(), figure }.to_string();
+            self.entry(metric(RequestFigure::Latency)).values.extend(requests.latency.short_values());
+            for (figure, value) in [
+                (RequestFigure::Rate, requests.figures.rate(load.seconds)),
+                (RequestFigure::FailureRate, requests.figures.failure_rate()),
+            ] {
+                self.entry(metric(figure)).values.extend(value.map(|value| (value, 1)));
             }
         }
     }
 
     fn add_outputs(&mut self, step: &StepRecord) {
-        let metric = |output: &str| format!("steps.{}.outputs.{output}", cut(&step.name, MAX_NAME_BYTES));
+        let metric = |output: &str| MetricName::Output { step: &cut(&step.name, MAX_NAME_BYTES), output }.to_string();
         for (name, output) in step.outputs.iter().take(MAX_STEP_OUTPUTS) {
             self.outputs += 1;
             self.text_bytes += if let OutputValue::Text(text) = output { text.len() } else { 0 };

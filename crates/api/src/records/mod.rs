@@ -4,8 +4,10 @@
 //!
 //! This folder may use the checkpoint, from which records are created.
 
+mod blame;
 mod bound;
 mod entry;
+mod entry_causes;
 mod evidence;
 mod from_status;
 mod history;
@@ -27,7 +29,9 @@ pub mod samples;
 #[cfg(test)]
 mod text_tests;
 
+pub use blame::{Blame, BlameReader};
 pub use entry::{FailureKind, HistoryEntry, MAX_ENTRY_BYTES};
+pub use entry_causes::EntryCauses;
 pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord, PodRecord};
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};

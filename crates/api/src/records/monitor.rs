@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collection, InspectionRecord, MatchedLine};
 use crate::{
     checkpoint::{Alert, AlertState, PodUsage},
-    spec::monitor::{AlertPolicy, Severity},
+    spec::monitor::{AlertPolicy, MonitorKind, Severity},
 };
 use soak_analysis::{Bucket, Series};
 
@@ -132,7 +132,8 @@ pub struct MonitorRecord {
     /// Name of the monitor.
     pub name: String,
     /// Source of the samples: `resource`, `podHealth`, `podUsage`, `podLeaks`, `podLogs`, `promql` or `http`.
-    pub kind: String,
+    #[schemars(with = "String")]
+    pub kind: MonitorKind,
     /// Number of samples.
     pub samples: u64,
     /// Number of alerts that have fired since the start of the run.

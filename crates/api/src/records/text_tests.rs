@@ -88,7 +88,9 @@ fn truncation_removes_logs_of_successful_steps_first() {
     let bad = read.phases[0].steps.last().unwrap();
     assert_eq!(bad.log.as_ref().unwrap().text, lines, "the log of the failed step is complete");
     let good = read.phases[0].steps[0].log.as_ref().unwrap();
-    assert!(good.truncated && good.text.starts_with("a line") && good.text.len() > 4_000);
+    assert!(good.truncated);
+    assert!(good.text.starts_with("a line"));
+    assert!(good.text.len() > 4_000);
     assert_eq!(good.bytes, 29, "the length of the complete log remains");
     assert_eq!(read.full_digest, Some(digest(&serde_json::to_string(&record).unwrap())));
     assert_eq!(read.phases[0].steps[0].outputs.len(), 2, "outputs remain if shorter logs are enough");
@@ -243,7 +245,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, max_shrink_iters: 32, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn each_record_fits_limit(shape in section_shapes()) {
+    fn rare_each_record_fits_limit(shape in section_shapes()) {
         let record = built(&shape);
         let text = RecordText::from(&record);
         prop_assert!(text.text().len() <= MAX_RECORD_BYTES, "{} bytes", text.text().len());
@@ -281,7 +283,7 @@ fn largest_record_keeps_all_steps() {
 }
 
 #[test]
-fn record_of_invalid_spec_fits_limit() {
+fn rare_record_of_invalid_spec_fits_limit() {
     let mut record = record();
     record.run.name = "\u{1}".repeat(MAX_RECORD_BYTES);
     record.environment.parameters = (0..100_000).map(|number| (number.to_string(), "x".into())).collect();

@@ -358,3 +358,28 @@ pub struct Monitor {
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub alerts: Vec<AlertRule>,
 }
+
+/// Source of the samples of a monitor. It has the name of its field in a manifest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::IntoStaticStr)]
+#[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "camelCase")]
+pub enum MonitorKind {
+    /// Objects of any kind.
+    Resource,
+    /// States of pods.
+    PodHealth,
+    /// Resource usage of pods.
+    PodUsage,
+    /// Inspectors in pods.
+    PodLeaks,
+    /// Logs of pods.
+    PodLogs,
+    /// A query of Prometheus.
+    Promql,
+    /// An HTTP request.
+    Http,
+    /// A kind of another release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}

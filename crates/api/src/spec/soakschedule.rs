@@ -392,9 +392,9 @@ mod tests {
         let scheduled_at = DateTime::from_timestamp(1_795_658_400, 0).unwrap();
         let name = schedule.run_name(scheduled_at);
         assert_eq!(name, "nightly-202611260200");
-        assert!(
-            schedule.is_reserved(&name) && !schedule.is_reserved("nightly-2026") && !schedule.is_reserved("weekly")
-        );
+        assert!(schedule.is_reserved(&name));
+        assert!(!schedule.is_reserved("nightly-2026"));
+        assert!(!schedule.is_reserved("weekly"));
         let run = schedule.run(&name, Some(scheduled_at));
         assert_eq!(run["metadata"]["labels"], json!({"suite": "restart", "soak.dev/schedule": "nightly"}));
         assert_eq!(run["metadata"]["annotations"]["soak.dev/scheduled-at"], "2026-11-26T02:00:00Z");

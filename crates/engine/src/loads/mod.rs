@@ -228,7 +228,7 @@ fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
     let requests = plan.request_names(load).into_iter().map(|name| (name.to_owned(), Tally::default())).collect();
     LoadStatus {
         name: load.name.clone(),
-        generator: load.spec.generator().into(),
+        generator: load.spec.generator(),
         workers: load.workers,
         expects_no_reply: load.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|it| it.expect.is_none())),
         totals: LoadResults { requests, ..LoadResults::default() },

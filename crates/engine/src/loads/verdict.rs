@@ -1,7 +1,7 @@
 //! Part of the verdict of a run that comes from its loads.
 
 use soak_analysis::load::{OTHER, SCRIPT, Tally, Totals, cause};
-use soak_api::{RunState, checkpoint::LoadStatus, format, text};
+use soak_api::{RunState, checkpoint::LoadStatus, format, spec::load::GeneratorKind, text};
 use soak_plan::{Plan, run::LoadPlan};
 
 /// Maximum number of requests that a note names for one problem.
@@ -49,7 +49,7 @@ pub(crate) fn find_unjudged_failure(plan: &Plan, status: &RunState) -> Option<Un
 /// Returns whether a k6 script has completed iterations without any request, as with Redis or Kafka.
 fn sends_no_requests(load: &LoadStatus) -> bool {
     let (results, exceptions) = (&load.totals, load.totals.select(Some(SCRIPT)).requests);
-    load.generator == "k6" && results.total().requests == exceptions && results.started > exceptions
+    load.generator == GeneratorKind::K6 && results.total().requests == exceptions && results.started > exceptions
 }
 
 fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {

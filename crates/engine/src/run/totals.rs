@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use chrono::{DateTime, Utc};
+
 use crate::{
     Context, faults, monitor, roles,
     run::hold,
     signals,
     verdict::{self, checks},
 };
-use chrono::{DateTime, Utc};
 use soak_analysis::Sketch;
 use soak_api::{
-    Reason, RunState,
+    MetricName, Reason, RequestFigure, RunState,
     checkpoint::{
         CycleSummary, Failure, MAX_LAST_OUTPUTS, MAX_METRICS, Metric, Outcome, OutputValue, RECENT_CYCLES, SectionKind,
         SectionStatus, StepStatus,
@@ -111,7 +112,7 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     let measurements = record.measurements();
     status.history.add(&record);
     // The status of each load has its latencies, with a higher precision.
-    let is_latency = |metric: &str| metric.starts_with("loads.") && metric.ends_with(".latency");
+    let is_latency = |metric: &str| MetricName::parse(metric).figure() == Some(RequestFigure::Latency);
     let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));
     summarized.for_each(|it| record_metric(status, it, section.started_at));
     faults::count_tested(plan, section, status);

@@ -3,6 +3,7 @@
 use soak_api::{
     Reason, RunState,
     checkpoint::{Cause, Failure, Outcome, RunPhase},
+    records::{Blame, BlameReader},
     spec::soaksearch::Question,
     status::search::{RunOutcome, SearchCheck, SearchRun},
     text,
@@ -61,13 +62,7 @@ pub(super) fn has_left_fault(run: &SearchRun) -> bool {
 ///
 /// Active searches store the group and compare it with later ones, so its form must not change. A failure of the whole run, such as that of a check, counts as that of its first cycle.
 fn failure(state: &RunState) -> Option<(String, u32)> {
-    let is_verdict = matches!(
-        state.reason,
-        Reason::CriteriaNotMet | Reason::FailurePolicyExceeded | Reason::AlertFiring | Reason::DeadlineExceeded
-    );
-    // A load also fails if its URL or its script is wrong.
-    let is_overloaded = state.reason == Reason::LoadFailed && matches!(state.cause(), Cause::FailedRequests { .. });
-    if state.phase != RunPhase::Failed || state.checkpoint_error.is_some() || !(is_verdict || is_overloaded) {
+    if state.checkpoint_error.is_some() || state.blame(BlameReader::Search) != Some(Blame::System) {
         return None;
     }
     if state.cycles.failed > state.infrastructure_failures {

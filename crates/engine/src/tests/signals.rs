@@ -98,7 +98,7 @@ fn failures_that_exit_does_not_explain_still_count() {
     harmless.send_signal(SignalOutcome::Pending);
     harmless.continue_for(8, None);
     harmless.signals.clear();
-    for (index, mut world) in [later, other_pod, lasting, harmless].into_iter().enumerate() {
+    for (index, world) in [&mut later, &mut other_pod, &mut lasting, &mut harmless].into_iter().enumerate() {
         let status = world.continue_for(300, None);
         assert_eq!(status.phase, RunPhase::Failed, "{index}: {}", status.message);
     }

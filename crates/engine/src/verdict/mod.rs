@@ -143,7 +143,7 @@ fn apply_signals(conclusion: Conclusion, status: &RunState) -> Conclusion {
 
 fn tests_no_work(plan: &Plan) -> bool {
     let steps: Vec<&str> = plan.phases.iter().flat_map(|phase| &phase.steps).map(|step| step.action.kind()).collect();
-    let monitors: Vec<&str> = plan.monitors.iter().map(|monitor| monitor.source.kind()).collect();
+    let monitors: Vec<_> = plan.monitors.iter().map(|monitor| monitor.source.kind()).collect();
     plan.loads.is_empty() && only_watches(&steps, &monitors)
 }
 

@@ -200,10 +200,10 @@ fn missing_value_errors_are_distinguished() {
     }
     let condition = Condition::parse("response.status == 200", &VariableNames::new(["response"])).unwrap();
     let error = condition.evaluate(&scope()).unwrap_err();
+    assert!(error.is_missing(), "a missing variable may appear: {error}");
+    assert!(error.to_string().contains("uses the variable `response`"), "a missing variable may appear: {error}");
     assert!(
-        error.is_missing()
-            && error.to_string().contains("uses the variable `response`")
-            && error.to_string().contains("(available variables: cycle, object, params, phases, steps)"),
+        error.to_string().contains("(available variables: cycle, object, params, phases, steps)"),
         "a missing variable may appear: {error}"
     );
 }

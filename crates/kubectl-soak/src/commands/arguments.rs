@@ -16,7 +16,7 @@ const EXIT_CODES: &str = "Exit codes:
   1  The command failed, a file is invalid, doctor found a problem, or the condition of --exit-code is met
   2  The arguments are invalid
   3  The run failed: the system under test did not meet its criteria. A search has found that the candidate is slower
-  4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed. A search has no answer
+  4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed. A load that ends the run also has this code, even if the report blames the system. A search has no answer
   5  The run or search did not finish within --timeout";
 
 /// Start, watch and control soak runs, and create reports on them.

@@ -21,7 +21,11 @@ use crate::{
     output::print::{print, warn},
     report::{self, RunRecords},
 };
-use soak_api::{Duration, RunState, checkpoint::RunPhase};
+use soak_api::{
+    Duration, RunState,
+    checkpoint::RunPhase,
+    records::{Blame, BlameReader},
+};
 
 /// Exit code for a run that failed.
 pub(super) const FAILED: u8 = 3;
@@ -98,7 +102,7 @@ pub(super) async fn wait_for_verdict(
 pub(super) fn verdict_code(status: &RunState) -> u8 {
     match status.phase {
         RunPhase::Succeeded => 0,
-        RunPhase::Failed if status.reason.judges_system() => FAILED,
+        _ if status.blame(BlameReader::ExitCode) == Some(Blame::System) => FAILED,
         _ => NO_VERDICT,
     }
 }
@@ -118,7 +122,7 @@ pub(super) async fn write_report(
         output,
         report::profile_files(records).map_err(|source| CliError::Write { path: output.into(), source })?,
     )?;
-    report::format::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
+    report::sentences::verdict::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
     print_cause(&report);
     Ok(report::has_succeeded(&report))
 }
@@ -137,7 +141,7 @@ pub(super) fn write_files(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRe
 
 /// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.
 fn print_cause(report: &report::Report) {
-    warn(format_args!("{}: {}", report::format::verdict(report), report.cause));
+    warn(format_args!("{}: {}", report::sentences::verdict::verdict(report), report.cause));
     if let Some(search) = report.search() {
         warn(format_args!("To find the first bad value: {search}"));
     }

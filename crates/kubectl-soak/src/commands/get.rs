@@ -23,7 +23,7 @@ use crate::{
         table::format_table,
         text::{age, elapsed},
     },
-    report::format,
+    report::sentences::format,
 };
 use soak_api::{
     FailureInjection, Reason, RunState, SoakRun,

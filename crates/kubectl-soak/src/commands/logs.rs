@@ -17,7 +17,7 @@ use crate::{
     cluster::Cluster,
     error::CliError,
     output::print::{print, print_streamed, warn},
-    report::{RunRecords, evidence},
+    report::{RunRecords, missing_lines, sentences::evidence},
 };
 use soak_api::{
     RunState, SoakRun, SoakRunSpec,
@@ -243,7 +243,7 @@ fn recorded_logs<'a>(section: &'a CycleRecord, options: &LogOptions) -> Vec<(Str
         if !is_selected(&path, options.step.as_deref()) || (options.failed && !has_failed) {
             continue;
         }
-        let omitted = evidence::missing_lines(log);
+        let omitted = missing_lines(log);
         let lines: Vec<&str> = omitted.into_iter().chain(log.text.trim_end().lines()).collect();
         let first = options.tail.map_or(0, |tail| lines.len().saturating_sub(tail as usize));
         logs.push((title(section.section, section.cycle, &path), step, lines[first..].join("\n")));

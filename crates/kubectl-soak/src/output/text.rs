@@ -3,7 +3,10 @@
 use chrono::{DateTime, Utc};
 
 use super::table::format_table;
-use crate::report::{ChangeVerdict, ComparisonReport, RunRecords, TrendChange, TrendReport, format};
+use crate::report::{
+    ChangeVerdict, ComparisonReport, RunRecords, TrendChange, TrendReport,
+    sentences::{comparison, format},
+};
 use soak_analysis::Search;
 use soak_api::{checkpoint::Outcome, records::SummaryRecord};
 
@@ -42,15 +45,17 @@ pub(crate) fn format_comparison(rows: &[ComparisonReport]) -> String {
             row.shift.map_or_else(none, |shift| format::interval(&shift, &row.unit)),
             row.superiority.map_or_else(none, |it| format!("{it:.2}")),
             row.adjusted.map_or_else(none, format::p_value),
-            format::change(row).to_owned(),
+            comparison::change(row).to_owned(),
         ]
     };
     let body: Vec<Vec<String>> = rows.iter().map(cells).collect();
     let header = ["METRIC", "BEFORE", "AFTER", "SHIFT", "INTERVAL (95 %)", "A12", "ADJUSTED P", "VERDICT"];
     let count = |verdicts: &[ChangeVerdict]| rows.iter().filter(|row| verdicts.contains(&row.verdict)).count();
-    let tails =
-        rows.iter().filter(|row| format::is_tail(row)).filter_map(|row| format::describe_change(row, "the first run"));
-    let tails = tails.chain(rows.iter().filter_map(format::describe_outlier));
+    let tails = rows
+        .iter()
+        .filter(|row| comparison::is_tail(row))
+        .filter_map(|row| comparison::describe_change(row, "the first run"));
+    let tails = tails.chain(rows.iter().filter_map(comparison::describe_outlier));
     format!(
         "{}\n{}{} of {} metrics changed, {} did not change, {} are inconclusive.\n",
         format_table(&header, &body),

@@ -3,8 +3,10 @@
 use std::{borrow::Borrow, collections::BTreeMap};
 
 use soak_api::{
+    MetricName, RequestFigure,
     checkpoint::{CycleCounts, Outcome, SectionKind},
-    records::{CycleRecord, RunRef, StepRecord, SummaryRecord},
+    records::{CycleRecord, Environment, LoadRecord, LogRecord, MonitorRecord, RunRef, StepRecord, SummaryRecord},
+    spec::load::MAX_LOADS,
 };
 use soak_store::{RecordPart, StoredRecord};
 
@@ -28,6 +30,12 @@ pub struct RunRecords {
 }
 
 impl RunRecords {
+    /// Returns the samples of the monitor that a metric belongs to.
+    pub(crate) fn monitor_of(&self, metric: MetricName<'_>) -> Option<&MonitorRecord> {
+        let MetricName::Monitor { monitor, .. } = metric else { return None };
+        self.summary.as_ref()?.monitors.iter().find(|it| it.name == monitor)
+    }
+
     /// Returns the records of one run attempt. Returns `None` if the attempt has no records.
     ///
     /// Skips records that were modified or that belong to another run or attempt. `corrupt_records` contains their names.
@@ -74,7 +82,7 @@ impl RunRecords {
         }
         merged.run.name = format!("{} runs ({})", names.len(), names.join(", "));
         merged.cycles.sort_by_key(|cycle| cycle.started_at);
-        let environment = super::statistics::environment(&merged);
+        let environment = environment(&merged);
         let summary = merged.summary.get_or_insert_default();
         summary.environment = environment;
         summary.run.clone_from(&merged.run);
@@ -83,7 +91,7 @@ impl RunRecords {
     }
 
     /// Returns the number of cycles by outcome from the summary. Without a summary, counts the stored cycles.
-    pub(super) fn counts(&self) -> CycleCounts {
+    pub(crate) fn counts(&self) -> CycleCounts {
         if let Some(summary) = &self.summary {
             return summary.cycles.clone();
         }
@@ -140,7 +148,7 @@ impl RunRecords {
 }
 
 /// Returns the phase in which a section failed, and the failed step if there is one.
-pub(super) fn failed_step(record: &CycleRecord) -> Option<(&str, Option<&StepRecord>)> {
+pub(crate) fn failed_step(record: &CycleRecord) -> Option<(&str, Option<&StepRecord>)> {
     if let Some((phase, step)) = record.cause() {
         return Some((&phase.name, Some(step)));
     }
@@ -151,12 +159,41 @@ pub(super) fn failed_step(record: &CycleRecord) -> Option<(&str, Option<&StepRec
 }
 
 /// Returns whether a fault was injected in a section.
-pub(super) fn has_injection(record: &CycleRecord) -> bool {
+pub(crate) fn has_injection(record: &CycleRecord) -> bool {
     record.phases.iter().flat_map(|phase| &phase.steps).any(|step| is_injection(record, step))
 }
 
 /// Returns whether a step injected a fault. The outputs of a step say so, unless the record is truncated.
-pub(super) fn is_injection(record: &CycleRecord, step: &StepRecord) -> bool {
+pub(crate) fn is_injection(record: &CycleRecord, step: &StepRecord) -> bool {
     let has_lost_outputs = record.truncated && step.outputs.is_empty() && step.outcome.is_some();
     step.kind.as_deref() == Some("inject") && (step.fault().is_some() || has_lost_outputs)
+}
+
+pub(crate) fn summarized(run: &RunRecords) -> impl Iterator<Item = &LoadRecord> {
+    run.summary.iter().flat_map(|summary| &summary.loads).take(MAX_LOADS)
+}
+
+/// Returns the figure of all requests that stands for a metric: the median latency, the rate or the failure rate.
+pub(crate) fn figure(load: &LoadRecord, metric: &str) -> Option<f64> {
+    let metric = MetricName::parse(metric);
+    let figures = &load.results_of(metric)?.figures;
+    match metric.figure()? {
+        RequestFigure::Latency => figures.p50_seconds,
+        RequestFigure::Rate => figures.rate(load.seconds),
+        RequestFigure::FailureRate | RequestFigure::Outcomes => figures.failure_rate(),
+    }
+}
+
+/// Returns the versions and parameters of a run.
+pub(crate) fn environment(run: &RunRecords) -> Environment {
+    let from_section = || run.sections().last().map(|record| record.environment.clone());
+    run.summary.as_ref().map(|summary| summary.environment.clone()).or_else(from_section).unwrap_or_default()
+}
+
+/// Returns the note that precedes a step's log if its start is missing.
+pub(crate) fn missing_lines(log: &LogRecord) -> Option<&'static str> {
+    if log.may_be_rotated {
+        return Some("(the log starts late, so the node may have rotated earlier lines away)");
+    }
+    log.truncated.then_some("(earlier lines are not in the record)")
 }

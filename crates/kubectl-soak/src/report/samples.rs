@@ -296,7 +296,7 @@ fn monitor(end: f64) -> MonitorRecord {
     };
     MonitorRecord {
         name: "resident-mb".into(),
-        kind: "promql".into(),
+        kind: soak_api::spec::monitor::MonitorKind::Promql,
         samples: 300,
         fired: 0,
         width_milliseconds: (end * 1_000.0 / 60.0) as u64,
@@ -328,7 +328,7 @@ pub(super) fn usage_monitor() -> MonitorRecord {
     };
     MonitorRecord {
         name: "usage".into(),
-        kind: "podUsage".into(),
+        kind: soak_api::spec::monitor::MonitorKind::PodUsage,
         samples: 4_800,
         width_milliseconds: 1_800_000,
         buckets: buckets(&|_| 200.0 * MIB).buckets,

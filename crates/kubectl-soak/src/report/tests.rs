@@ -8,11 +8,13 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{
-    ChangeVerdict, DriftDirection, Report, RunRecords, create_report, format,
+    ChangeVerdict, DriftDirection, Report, RunRecords, create_report,
     records::failed_step,
     render_files,
     samples::{SampleOptions, run, usage_monitor},
-    schema, series,
+    schema,
+    sentences::{drifts, verdict},
+    series,
 };
 use soak_api::{
     checkpoint::{Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
@@ -62,7 +64,7 @@ fn growing_memory_is_reported_with_time_until_limit() {
     let mut records = run("tonight", SampleOptions::default());
     records.summary.as_mut().unwrap().monitors.push(usage_monitor());
     let report = create_report(&records, None);
-    let growing: Vec<String> = report.usage.iter().filter_map(format::growth).collect();
+    let growing: Vec<String> = report.usage.iter().filter_map(drifts::growth).collect();
     let [sentence] = &growing[..] else { panic!("{growing:?}") };
     let expected = "Memory of pod shop-0 grows by 48";
     assert!(sentence.starts_with(expected) && sentence.contains(" MiB per hour ("), "{sentence}");
@@ -79,7 +81,7 @@ fn growing_memory_is_reported_with_time_until_limit() {
 fn findings_with(monitor: MonitorRecord) -> String {
     let mut records = run("tonight", SampleOptions::default());
     records.summary.as_mut().unwrap().monitors = vec![monitor];
-    super::findings::findings(&create_report(&records, None), &records).join("\n")
+    super::sentences::findings::findings(&create_report(&records, None), &records).join("\n")
 }
 
 #[test]
@@ -110,7 +112,7 @@ fn restart_hides_no_growth_of_memory() {
 fn short_runs_are_not_reported_as_equal() {
     let short = SampleOptions { cycles: 2, outputs: 1, ..SampleOptions::default() };
     let (report, records, _) = render_sample(short, Some(SampleOptions { seed: 3, ..short }));
-    let findings = super::findings::findings(&report, &records);
+    let findings = super::sentences::findings::findings(&report, &records);
     assert!(findings.contains(&"No metric is proven to differ from last-week: 5 had too few values.".to_owned()));
 }
 
@@ -256,7 +258,7 @@ fn junit_has_no_failure_if_abort_prevented_retry_of_phase() {
     let failed = records.cycles.iter_mut().filter(|cycle| cycle.outcome == Outcome::Failed);
     failed.for_each(|cycle| cycle.outcome = Outcome::Inconclusive);
     let report = create_report(&records, None);
-    let suites = super::test_results::cases::test_suites(&report, &records);
+    let suites = super::render::test_results::cases::test_suites(&report, &records);
     let mut cases = suites.iter().filter(|suite| suite.section.is_some()).flat_map(|suite| &suite.cases);
     assert!(cases.clone().all(|case| case.outcome != Some(Outcome::Failed)));
     assert!(cases.any(|case| case.outcome == Some(Outcome::Inconclusive)));
@@ -315,7 +317,7 @@ fn fault_that_was_never_injected_is_reported() {
     let is_reported = |records: &RunRecords| {
         let report = create_report(records, None);
         let files = render_files(&report, records, None).unwrap();
-        let warnings: Vec<String> = super::format::missing_faults(&report).collect();
+        let warnings: Vec<String> = verdict::missing_faults(&report).collect();
         assert_eq!(file(&files, "report.html").contains("was never injected"), !warnings.is_empty());
         assert_eq!(file(&files, "report.md").contains("was never injected"), !warnings.is_empty());
         warnings.iter().any(|warning| warning.ends_with(expected))
@@ -331,7 +333,7 @@ fn fault_that_was_never_injected_is_reported() {
     assert!(is_reported(&records));
     assert!(!create_report(&records, None).correlations.iter().any(|it| it.on == "injection"));
     records.cycles.remove(0);
-    let warnings: Vec<String> = super::format::missing_faults(&create_report(&records, None)).collect();
+    let warnings: Vec<String> = verdict::missing_faults(&create_report(&records, None)).collect();
     assert!(warnings[0].contains("in the cycles that still have a record"), "{warnings:?}");
 }
 

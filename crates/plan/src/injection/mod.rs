@@ -4,10 +4,12 @@
 
 mod claims;
 mod forbidden_times;
+mod network;
 mod plan;
 
 pub use claims::{
     ActiveInjection, Claim, claims, find_conflict, find_deleted_owner, find_overlap, find_restoring_injection,
 };
 pub use forbidden_times::ForbiddenTime;
+pub use network::NetworkMechanism;
 pub use plan::{InjectionPlan, ProbePlan, SystemState, TargetCount, TargetPlan, choose, draw};

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{GapCause, Inspection, Quantity},
+    checkpoint::{GapCause, Inspection, Resource},
     records::Collection,
     spec::monitor::{MAX_GAUGES, PodLeaksMonitor},
 };
@@ -47,10 +47,10 @@ pub(super) fn check(monitor: &PodLeaksMonitor) -> Result<(), (&'static str, Stri
     Ok(())
 }
 
-/// Returns the quantities that a monitor can measure.
-pub fn quantities(monitor: &PodLeaksMonitor) -> impl Iterator<Item = Quantity> {
-    let gauges = monitor.gauges.iter().flat_map(|gauges| &gauges.names).cloned().map(Quantity::Gauge);
-    Quantity::BUILT_IN.into_iter().map(|(_, quantity)| quantity).chain(gauges)
+/// Returns the resources that a monitor can measure.
+pub fn resources(monitor: &PodLeaksMonitor) -> impl Iterator<Item = Resource> {
+    let gauges = monitor.gauges.iter().flat_map(|gauges| &gauges.names).cloned().map(Resource::Gauge);
+    Resource::BUILT_IN.into_iter().map(|(_, resource)| resource).chain(gauges)
 }
 
 /// Results of the inspectors of a monitor.
@@ -59,7 +59,7 @@ pub struct Inspections {
     /// Containers that run, and the latest ones that have ended.
     pub latest: Vec<Arc<Inspection>>,
     /// Lowest and highest of the latest values of the running containers.
-    pub values: BTreeMap<Quantity, Range>,
+    pub values: BTreeMap<Resource, Range>,
     /// Number of running pods that match the selector, but are not inspected.
     pub skipped_pods: usize,
     /// Forced collections that are not in a record yet.
@@ -78,7 +78,7 @@ impl Inspections {
     }
 
     fn count_obstacles(&self) -> usize {
-        let gaps = self.latest.iter().flat_map(|it| &it.profiles).filter_map(|profile| profile.gap.as_ref());
+        let gaps = self.latest.iter().flat_map(|it| &it.all_series).filter_map(|series| series.gap.as_ref());
         gaps.filter(|gap| gap.cause == GapCause::Impossible).count()
     }
 }

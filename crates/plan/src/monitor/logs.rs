@@ -99,6 +99,8 @@ mod tests {
     #[test]
     fn invalid_pattern_names_field_and_cure() {
         let (field, problem) = LogPatterns::check(&monitor(&["${params.x}"], &["Traceback (most"])).unwrap_err();
-        assert!(field == "ignore" && problem.contains("backslash") && problem.contains("unclosed group"), "{problem}");
+        assert!(field == "ignore", "{problem}");
+        assert!(problem.contains("backslash"), "{problem}");
+        assert!(problem.contains("unclosed group"), "{problem}");
     }
 }

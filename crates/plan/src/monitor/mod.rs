@@ -12,7 +12,7 @@ mod usage;
 pub use evaluate::{
     ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate, to_sample,
 };
-pub use leaks::{Inspections, MAX_INSPECTED_PODS, quantities};
+pub use leaks::{Inspections, MAX_INSPECTED_PODS, resources};
 pub use logs::{LogPatterns, MAX_MATCHED_LINES, MatchedLines};
 pub use plan::{MonitorPlan, RulePlan, Source, parse};
 pub use recent::{Evaluation, RecentEvaluations};

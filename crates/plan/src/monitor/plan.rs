@@ -11,8 +11,8 @@ use soak_api::{
     Duration, Reason,
     spec::{
         monitor::{
-            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, PodHealthMonitor, PodLeaksMonitor,
-            PodLogsMonitor, PodUsageMonitor, PromqlMonitor, ResourceMonitor, Severity,
+            AlertPolicy, AlertRule, HttpMonitor, MAX_USAGE_MONITORS, Monitor, MonitorKind, PodHealthMonitor,
+            PodLeaksMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor, ResourceMonitor, Severity,
         },
         step::check_target,
     },
@@ -47,16 +47,16 @@ pub enum Source {
 }
 
 impl Source {
-    /// Returns the name of the field in a manifest.
-    pub const fn kind(&self) -> &'static str {
+    /// Returns the kind of the source.
+    pub const fn kind(&self) -> MonitorKind {
         match self {
-            Self::Resource(_) => "resource",
-            Self::PodHealth(_) => "podHealth",
-            Self::PodUsage(_) => "podUsage",
-            Self::PodLeaks(_) => "podLeaks",
-            Self::PodLogs(_) => "podLogs",
-            Self::Promql(_) => "promql",
-            Self::Http(_) => "http",
+            Self::Resource(_) => MonitorKind::Resource,
+            Self::PodHealth(_) => MonitorKind::PodHealth,
+            Self::PodUsage(_) => MonitorKind::PodUsage,
+            Self::PodLeaks(_) => MonitorKind::PodLeaks,
+            Self::PodLogs(_) => MonitorKind::PodLogs,
+            Self::Promql(_) => MonitorKind::Promql,
+            Self::Http(_) => MonitorKind::Http,
         }
     }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use soak_analysis::Series;
 use soak_api::{
-    checkpoint::{PodUsage, Quantity},
+    checkpoint::{PodUsage, Resource},
     text,
 };
 
@@ -28,9 +28,9 @@ const WATCHED_RISES: [&str; 3] = ["memory", "disk", RESTARTS];
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the conversion saturates")]
 pub(super) fn samples(name: &str, usage: &Value) -> PodUsage<f64> {
     let sample = |resource: &str| Some((resource.to_owned(), usage[resource].as_f64()?));
-    let resources = RESOURCES.into_iter().chain(Quantity::BUILT_IN.map(|(name, _)| name));
+    let resources = RESOURCES.into_iter().chain(Resource::BUILT_IN.map(|(name, _)| name));
     let gauges = usage["gauges"].as_object().into_iter().flatten();
-    let gauges = gauges.filter_map(|(name, value)| Some((Quantity::Gauge(name.clone()).to_string(), value.as_f64()?)));
+    let gauges = gauges.filter_map(|(name, value)| Some((Resource::Gauge(name.clone()).to_string(), value.as_f64()?)));
     PodUsage {
         pod: name.to_owned(),
         uid: text::cut(usage["uid"].as_str().unwrap_or_default(), MAX_UID_BYTES),

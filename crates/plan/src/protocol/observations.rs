@@ -29,8 +29,8 @@ pub struct StepResult {
     pub outputs: BTreeMap<String, OutputValue>,
     /// Whether the step wrote what looks like further outputs, but they can't be read.
     pub has_unread_outputs: bool,
-    /// Words in lowercase that the step wrote with what can be a value.
-    pub mentioned_names: std::collections::BTreeSet<String>,
+    /// Words next to which the step wrote what can be a value.
+    pub mentions: Option<Box<Mentions>>,
     pub exit_code: Option<i32>,
     /// Time at which the step started to run, if the cluster reports it.
     pub running_at: Option<DateTime<Utc>>,
@@ -42,6 +42,17 @@ pub struct StepResult {
     pub failed_pods: Option<Box<FailedPods>>,
     /// Reason and message if the step had nothing to do. It counts as skipped unless it failed.
     pub skipped: Option<Box<(Reason, String)>>,
+}
+
+/// Words in lowercase, each of which can be the name of an output in an unknown form.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Mentions(pub std::collections::BTreeSet<String>);
+
+impl Mentions {
+    /// Returns whether one of the words is a name, in any case.
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.contains(&name.to_lowercase())
+    }
 }
 
 impl StepResult {

@@ -3,7 +3,7 @@
 use super::{LoadFigure, MetricPlan, MetricSource, PhasePlan, checks::find_named};
 use crate::{PlanError, monitor::RESTARTS};
 use soak_api::{
-    Duration,
+    Duration, MetricName, RequestFigure,
     spec::criteria::{Check, During, Faults, Outside, Percentile, Statistic},
 };
 
@@ -161,7 +161,7 @@ fn select_timed_source(metric: &mut MetricPlan, statistic: Statistic) -> Result<
     match &mut metric.source {
         MetricSource::Load { figure: figure @ LoadFigure::PerCycle, .. } => {
             *figure = LoadFigure::Rate;
-            (metric.name.strip_suffix(".rate").is_some() && statistic == Statistic::Mean).then_some(()).ok_or(
+            (MetricName::parse(&metric.name).figure() == Some(RequestFigure::Rate) && statistic == Statistic::Mean).then_some(()).ok_or(
                 "requires the statistic Mean for .rate; for failures, use loads.NAME with the statistic FailureRate",
             )
         }

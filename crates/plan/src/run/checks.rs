@@ -11,10 +11,11 @@ use super::{
 };
 use crate::{
     PlanError,
-    monitor::{MonitorPlan, RESOURCES, RESTARTS, Source, quantities},
+    monitor::{MonitorPlan, RESOURCES, RESTARTS, Source, resources},
 };
 use soak_analysis::Range;
 use soak_api::{
+    MetricName, RequestFigure,
     checkpoint::quantity_name,
     spec::criteria::{AcceptedRegression, Check, Statistic},
     text,
@@ -98,8 +99,8 @@ pub struct MetricPlan {
 impl MetricPlan {
     /// Returns whether the measurement with a name belongs to the metric.
     pub fn includes(&self, measurement: &str) -> bool {
-        match (&self.source, split_output(measurement)) {
-            (MetricSource::Output { step, name }, Some((path, output))) => {
+        match (&self.source, MetricName::parse(measurement)) {
+            (MetricSource::Output { step, name }, MetricName::Output { step: path, output }) => {
                 output == name && MetricSource::selects(step, path)
             }
             _ => measurement == self.name,
@@ -110,11 +111,6 @@ impl MetricPlan {
 /// Turns the form that expressions use, such as `steps["load/a"].outputs`, into `steps.load/a.outputs`.
 fn with_periods(metric: &str) -> String {
     metric.replace("[\"", ".").replace("['", ".").replace("\"]", "").replace("']", "")
-}
-
-/// Returns the step and the output in the name of a metric.
-fn split_output(metric: &str) -> Option<(&str, &str)> {
-    metric.strip_prefix("steps.")?.rsplit_once(".outputs.")
 }
 
 /// Parsed accepted regression.
@@ -171,7 +167,7 @@ impl Metrics<'_> {
             return Ok(vec![self.parse_single(check, check.name.clone(), &check.metric, path)?]);
         }
         let for_phase = |PhasePlan { name, .. }: &PhasePlan| {
-            self.parse_single(check, format!("{}/{name}", check.name), &format!("phases.{name}"), path)
+            self.parse_single(check, format!("{}/{name}", check.name), &MetricName::Phase(name).to_string(), path)
         };
         self.phases.iter().map(for_phase).collect()
     }
@@ -249,27 +245,25 @@ impl Metrics<'_> {
             return Err(format!("must have at most {MAX_METRIC_BYTES} bytes"));
         }
         let name = &with_periods(name);
-        let parts: Vec<&str> = name.splitn(3, '.').collect();
-        let output = split_output(name);
         let monitor = |name| find_named("monitor", name, self.monitors.iter(), |it| &it.name);
-        let (source, fixed_unit) = match (&parts[..], output) {
-            (["loads", _, ..], _) => {
-                self.find_load(&name["loads.".len()..]).map(|it| (it, Some(Unit::from_name(name))))?
+        let (source, fixed_unit) = match MetricName::parse(name) {
+            MetricName::Load { load, request, figure } => {
+                (self.find_load(load, request, figure)?, Some(Unit::from_name(name)))
             }
-            (["cycles"], _) => (MetricSource::Outcomes, Some(Unit::Number)),
-            (["cycle"], _) => (MetricSource::Cycle, Some(Unit::Seconds)),
-            (&["phases", phase], _) => {
+            MetricName::Outcomes => (MetricSource::Outcomes, Some(Unit::Number)),
+            MetricName::Cycle => (MetricSource::Cycle, Some(Unit::Seconds)),
+            MetricName::Phase(phase) => {
                 find_named("phase", phase, self.phases.iter(), |it| &it.name)?;
                 (MetricSource::Phase(phase.into()), Some(Unit::Seconds))
             }
-            (_, Some((step, output))) => {
+            MetricName::Output { step, output } => {
                 let steps = self.phases.iter().flat_map(|phase| &phase.steps);
                 if !steps.clone().any(|it| MetricSource::selects(step, &it.path)) {
                     find_named("step", step, steps, |it| &it.path)?;
                 }
                 (MetricSource::Output { step: step.into(), name: output.into() }, None)
             }
-            (&["monitors", name], _) => {
+            MetricName::Monitor { monitor: name, resource: None } => {
                 let unit = match monitor(name)? {
                     MonitorPlan { source: Source::Http(_), value: None, .. } => Some(Unit::Milliseconds),
                     MonitorPlan { source, value: None, .. } if source.has_resources() => Some(Unit::Bytes),
@@ -277,11 +271,19 @@ impl Metrics<'_> {
                 };
                 (MetricSource::Monitor(name.into()), unit)
             }
-            (&["monitors", name, resource], _) => {
+            MetricName::Monitor { monitor: name, resource: Some(resource) } => {
                 let unit = find_resource(monitor(name)?, resource)?;
                 (MetricSource::Usage { monitor: name.into(), resource: resource.into() }, unit)
             }
-            _ => {
+            MetricName::Other(name)
+                if let Some(load) = self.loads.iter().find(|load| name.split('.').nth(1) == Some(&load.name)) =>
+            {
+                let load = &load.name;
+                return Err(format!(
+                    "must be loads.{load} or loads.{load}.requests.NAME, or end in .latency, .rate or .failureRate"
+                ));
+            }
+            MetricName::Other(_) => {
                 return Err("must be cycle, cycles, phases.NAME, phases.*, steps.NAME.outputs.OUTPUT, loads.NAME, \
                             loads.NAME.latency, monitors.NAME or monitors.NAME.RESOURCE"
                     .into());
@@ -291,23 +293,12 @@ impl Metrics<'_> {
         Ok(MetricPlan { name: name.into(), source, unit, has_fixed_unit: fixed_unit.is_some() })
     }
 
-    /// Returns the source of a metric that starts with `loads.`, given the rest of its name.
-    fn find_load(self, name: &str) -> Result<MetricSource, String> {
-        let (subject, figure) = match name.rsplit_once('.') {
-            Some((subject, "latency")) => (subject, LoadFigure::Latency),
-            Some((subject, "rate" | "failureRate")) => (subject, LoadFigure::PerCycle),
-            _ => (name, LoadFigure::Outcomes),
-        };
-        let (load, request) = match subject.split_once('.') {
-            None => (subject, None),
-            Some((load, rest)) => {
-                let problem = || {
-                    format!(
-                        "must be loads.{load} or loads.{load}.requests.NAME, or end in .latency, .rate or .failureRate"
-                    )
-                };
-                (load, Some(rest.strip_prefix("requests.").ok_or_else(problem)?))
-            }
+    /// Returns the source of a metric of a load.
+    fn find_load(self, load: &str, request: Option<&str>, figure: RequestFigure) -> Result<MetricSource, String> {
+        let figure = match figure {
+            RequestFigure::Outcomes => LoadFigure::Outcomes,
+            RequestFigure::Latency => LoadFigure::Latency,
+            RequestFigure::Rate | RequestFigure::FailureRate => LoadFigure::PerCycle,
         };
         // Only a script knows the names of its requests.
         if let (Some(common), Some(request)) =
@@ -370,7 +361,7 @@ impl Metrics<'_> {
 fn find_resource(monitor: &MonitorPlan, resource: &str) -> Result<Option<Unit>, String> {
     let known: Vec<String> = match &monitor.source {
         Source::PodUsage(_) => RESOURCES.map(String::from).into(),
-        Source::PodLeaks(it) => quantities(it).map(String::from).chain([RESTARTS.into()]).collect(),
+        Source::PodLeaks(it) => resources(it).map(String::from).chain([RESTARTS.into()]).collect(),
         _ => {
             let name = &monitor.name;
             return Err(format!(

@@ -77,7 +77,7 @@ pub(super) async fn find_recurrence(ctx: &RunContext, run: &SoakRun, summary: &S
     let entry = describe(run, summary);
     let select = |_: &SoakSchedule, other: HistoryEntry| {
         let is_earlier = other.run.uid != entry.run.uid && other.created_at <= entry.created_at;
-        is_earlier.then(|| HistoryEntry { checks: Vec::new(), metrics: Vec::new(), ..other })
+        is_earlier.then(|| HistoryEntry { checks: Vec::new(), metrics: Vec::new(), causes: None, ..other })
     };
     let found = within_timeout(read(ctx, run, select)).await;
     let history = found.inspect_err(|error| warn!(%error, "failed to read the history of the schedule")).ok()??;

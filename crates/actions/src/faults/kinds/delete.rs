@@ -4,9 +4,9 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::Value;
 
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, grants_permissions, object_client, object_ref, permissions_for,
-    require_permissions,
-    revert::{created, deletion::delete_target, restore::MAX_OWNERS},
+    FaultContext, FaultKind, InjectionError, grants_permissions,
+    mechanisms::{created, deletion::delete_target, restore::MAX_OWNERS},
+    object_client, object_ref, permissions_for, require_permissions,
 };
 use soak_api::{
     Reason,

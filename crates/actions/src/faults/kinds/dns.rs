@@ -2,7 +2,7 @@
 
 use kube::api::DynamicObject;
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::helper, selection::parse_ranges};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::helper, selection::parse_ranges};
 use soak_api::{spec::fault::DnsFault, status::injection::JournalEntry};
 
 impl FaultKind for DnsFault {

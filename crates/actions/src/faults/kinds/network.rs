@@ -11,17 +11,15 @@ use serde_json::{Value, json};
 
 use super::peers::behind_service;
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, object_client, parse_selector,
-    revert::{helper, network_policy},
+    FaultContext, FaultKind, InjectionError,
+    mechanisms::{helper, network_policy},
+    object_client, parse_selector,
     selection::{addresses, parse_ranges},
 };
-use soak_api::{
-    Reason,
-    spec::fault::{NetworkFault, PartitionMode},
-    status::injection::JournalEntry,
-};
+use soak_api::{Reason, spec::fault::NetworkFault, status::injection::JournalEntry};
 use soak_helper::Peer;
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::is_path_segment, pages::Pages};
+use soak_plan::injection::NetworkMechanism;
 
 /// Maximum number of pods that match the peer selector.
 const MAX_PEERS: usize = 1_000;
@@ -123,19 +121,20 @@ impl FaultKind for NetworkFault {
         targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
         let peers = select_peers(ctx, self, targets).await?;
-        if self.mode == PartitionMode::NetworkPolicy {
-            return network_policy::entries(ctx, self, targets, &peers).await;
-        }
-        if self.queue_field().is_none() {
-            return helper::network_entries(ctx, targets, &helper_arguments(self, &peers)?).await;
-        }
-        let others = match self.peer_service.as_ref().zip(targets.first()) {
-            Some((service, first)) => {
-                behind_service(ctx, service, &object_client(ctx, first).await?.namespace, &self.ports).await?
+        let arguments = match NetworkMechanism::of(self) {
+            NetworkMechanism::NetworkPolicy => return network_policy::entries(ctx, self, targets, &peers).await,
+            NetworkMechanism::Routes => helper_arguments(self, &peers)?,
+            NetworkMechanism::Queue => {
+                let others = match self.peer_service.as_ref().zip(targets.first()) {
+                    Some((service, first)) => {
+                        behind_service(ctx, service, &object_client(ctx, first).await?.namespace, &self.ports).await?
+                    }
+                    None => Vec::new(),
+                };
+                queue_arguments(self, &peers, others)?
             }
-            None => Vec::new(),
         };
-        helper::network_entries(ctx, targets, &queue_arguments(self, &peers, others)?).await
+        helper::network_entries(ctx, targets, &arguments).await
     }
 }
 

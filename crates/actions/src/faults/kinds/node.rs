@@ -8,8 +8,9 @@ use kube::{
 use serde_json::json;
 
 use crate::faults::{
-    FaultContext, FaultKind, InjectionError, InjectionLimits, parse_selector,
-    revert::{deletion, fields},
+    FaultContext, FaultKind, InjectionError, InjectionLimits,
+    mechanisms::{deletion, fields},
+    parse_selector,
 };
 use soak_api::{
     spec::fault::NodeFault,

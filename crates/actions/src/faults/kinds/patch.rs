@@ -2,7 +2,7 @@
 
 use kube::api::DynamicObject;
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::fields};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::fields};
 use soak_api::{spec::fault::PatchFault, status::injection::JournalEntry};
 use soak_net::cluster::object::PatchKind;
 

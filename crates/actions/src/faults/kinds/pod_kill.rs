@@ -3,7 +3,7 @@
 use kube::api::DynamicObject;
 
 use super::delete;
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::deletion};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::deletion};
 use soak_api::{spec::fault::PodKillFault, status::injection::JournalEntry};
 use soak_plan::protocol::injection::EntryObservation;
 

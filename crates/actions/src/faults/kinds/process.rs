@@ -2,7 +2,7 @@
 
 use kube::api::DynamicObject;
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::helper};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::helper};
 use soak_api::{
     spec::fault::{ProcessFault, Signal},
     status::injection::JournalEntry,

@@ -2,7 +2,7 @@
 
 use kube::api::DynamicObject;
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, revert::created};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::created};
 use soak_api::{Reason, spec::fault::ResourceFault, status::injection::JournalEntry};
 
 impl FaultKind for ResourceFault {

@@ -3,7 +3,7 @@
 use kube::api::DynamicObject;
 use serde_json::json;
 
-use crate::faults::{FaultContext, FaultKind, InjectionError, object_client, revert::fields};
+use crate::faults::{FaultContext, FaultKind, InjectionError, mechanisms::fields, object_client};
 use soak_api::{Reason, spec::fault::ScaleFault, status::injection::JournalEntry};
 use soak_net::cluster::object::PatchKind;
 

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 
 use crate::{
     faults::{
-        FaultContext, FaultKind, InjectionError, object_client, object_ref, restricted_pod,
-        revert::{created, helper},
+        FaultContext, FaultKind, InjectionError,
+        mechanisms::{created, helper},
+        object_client, object_ref, restricted_pod,
     },
     pull_secrets,
 };

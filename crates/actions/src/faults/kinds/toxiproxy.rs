@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::faults::{
     FaultContext, FaultKind, InjectionError,
-    revert::{created, toxic},
+    mechanisms::{created, toxic},
 };
 use soak_api::{
     Reason,

@@ -1,14 +1,13 @@
 //! `volumeFill`: uses up the space of a volume.
 
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Volume};
 use kube::{Api, ResourceExt, api::DynamicObject};
-use serde_json::Value;
 
 use crate::{
-    ephemeral::Target,
+    ephemeral::{self, Target},
     faults::{
-        FaultContext, FaultKind, InjectionError, object_client, object_ref, permissions_for, require_permissions,
-        revert::fill,
+        FaultContext, FaultKind, InjectionError, mechanisms::fill, object_client, object_ref, permissions_for,
+        require_permissions,
     },
 };
 use soak_api::{
@@ -36,7 +35,8 @@ impl FaultKind for VolumeFillFault {
             let invalid = |problem: String| {
                 InjectionError::permanent(Reason::InvalidSpec, format!("{}: {problem}", client.display_name()))
             };
-            let target = Target::find(pod, self.container.as_deref());
+            let parsed = ephemeral::parse(pod);
+            let target = Target::find(&parsed, self.container.as_deref());
             let target = target.ok_or_else(|| {
                 invalid(format!("has no container {}", self.container.as_deref().unwrap_or_default()))
             })?;
@@ -45,7 +45,7 @@ impl FaultKind for VolumeFillFault {
             let id = digest(&ctx.injection.uid);
             let mut task = FillTask {
                 name: format!("soak-fill-{}-{index}", &id[id.len() - 8..]),
-                container: target.spec["name"].as_str().unwrap_or_default().to_owned(),
+                container: target.spec.name.clone(),
                 volume: volume.to_owned(),
                 arguments: vec![
                     format!("--used-percent={}", self.used_percent.unwrap_or(100)),
@@ -53,7 +53,7 @@ impl FaultKind for VolumeFillFault {
                 ],
             };
             let mut warning = String::new();
-            match read_capacity(&client, pod, volume).await? {
+            match read_capacity(&client, &target, volume).await? {
                 Capacity::Claimed(bytes) => task.arguments.push(format!("--claimed-bytes={bytes:.0}")),
                 Capacity::Unknown(claim) => {
                     warning = format!(
@@ -89,13 +89,11 @@ enum Capacity {
     NoClaim,
 }
 
-async fn read_capacity(client: &ObjectClient, pod: &DynamicObject, volume: &str) -> Result<Capacity, ApiFailure> {
-    let mut volumes = pod.data["spec"]["volumes"].as_array().into_iter().flatten();
-    let source = volumes.find(|it| it["name"] == volume).unwrap_or(&Value::Null);
-    let name = match source["persistentVolumeClaim"]["claimName"].as_str() {
-        Some(name) => name.to_owned(),
-        None if source["ephemeral"].is_null() => return Ok(Capacity::NoClaim),
-        None => format!("{}-{volume}", pod.name_any()),
+async fn read_capacity(client: &ObjectClient, target: &Target<'_>, volume: &str) -> Result<Capacity, ApiFailure> {
+    let name = match target.pod_spec.volumes.iter().flatten().find(|it| it.name == volume) {
+        Some(Volume { persistent_volume_claim: Some(source), .. }) => source.claim_name.clone(),
+        Some(Volume { ephemeral: Some(_), .. }) => format!("{}-{volume}", target.pod.name_any()),
+        _ => return Ok(Capacity::NoClaim),
     };
     if !is_path_segment(&name) {
         return Ok(Capacity::Unknown(name));
@@ -112,11 +110,10 @@ async fn read_capacity(client: &ObjectClient, pod: &DynamicObject, volume: &str)
 
 /// Returns the name of the volume to fill, or the problem with its fix.
 fn choose_volume<'a>(target: &Target<'a>, name: Option<&'a str>) -> Result<&'a str, String> {
-    let mounts = target.spec["volumeMounts"].as_array().into_iter().flatten().filter(|mount| mount["readOnly"] != true);
-    let volumes = target.pod.data["spec"]["volumes"].as_array().into_iter().flatten();
-    let mounted = volumes.filter(|volume| mounts.clone().any(|mount| mount["name"] == volume["name"]));
-    let judged: Vec<(&str, Option<&str>)> =
-        mounted.filter_map(|it| Some((it["name"].as_str()?, find_problem(target, it)))).collect();
+    let mounts = target.spec.volume_mounts.iter().flatten().filter(|mount| mount.read_only != Some(true));
+    let mounted =
+        target.pod_spec.volumes.iter().flatten().filter(|volume| mounts.clone().any(|it| it.name == volume.name));
+    let judged: Vec<(&str, Option<&str>)> = mounted.map(|it| (it.name.as_str(), find_problem(target, it))).collect();
     let suitable: Vec<&str> = judged.iter().filter(|(_, problem)| problem.is_none()).map(|(name, _)| *name).collect();
     let name = match (name, &suitable[..], &judged[..]) {
         (Some(name), ..) => name,
@@ -135,12 +132,14 @@ fn choose_volume<'a>(target: &Target<'a>, name: Option<&'a str>) -> Result<&'a s
 }
 
 /// Returns why the spec of a volume rules the fault out. The helper checks the file system itself too.
-fn find_problem(target: &Target<'_>, volume: &Value) -> Option<&'static str> {
-    let has = |sources: &[&str]| sources.iter().any(|source| !volume[source].is_null());
-    let size = volume["emptyDir"]["sizeLimit"].as_str().and_then(parse_quantity);
-    match size {
-        _ if has(&["configMap", "secret", "projected", "downwardAPI", "image"]) => Some("is read-only"),
-        _ if volume["emptyDir"]["medium"] != "Memory" => has(&["emptyDir", "hostPath"])
+fn find_problem(target: &Target<'_>, volume: &Volume) -> Option<&'static str> {
+    let Volume { config_map, secret, projected, downward_api, image, empty_dir, host_path, .. } = volume;
+    if config_map.is_some() || secret.is_some() || projected.is_some() || downward_api.is_some() || image.is_some() {
+        return Some("is read-only");
+    }
+    let in_memory = empty_dir.as_ref().filter(|it| it.medium.as_deref() == Some("Memory"));
+    match in_memory.and_then(|it| parse_quantity(&it.size_limit.as_ref()?.0)) {
+        _ if in_memory.is_none() => (empty_dir.is_some() || host_path.is_some())
             .then_some("is on the file system of the node, which would be full too; use a claim, or an emptyDir in memory with a sizeLimit"),
         None => Some("would use up the memory of the node; give it a sizeLimit"),
         Some(size) => (target.memory_limit().is_some_and(|limit| limit <= size))
@@ -164,7 +163,9 @@ mod tests {
             {"name": "config", "configMap": {"name": "a"}},
             {"name": "data", "persistentVolumeClaim": {"claimName": "a"}},
         ]);
-        let container = json!({"name": "db", "volumeMounts": volumes, "resources": {"limits": {"memory": "1Gi"}}});
+        let mounts: Vec<_> =
+            volumes.as_array().unwrap().iter().map(|it| json!({"name": it["name"], "mountPath": "/"})).collect();
+        let container = json!({"name": "db", "volumeMounts": mounts, "resources": {"limits": {"memory": "1Gi"}}});
         let pod =
             serde_json::from_value(json!({"metadata": {}, "spec": {"containers": [container], "volumes": volumes}}))
                 .unwrap();

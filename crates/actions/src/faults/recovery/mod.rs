@@ -12,7 +12,7 @@ use kube::api::ListParams;
 use serde_json::Value;
 
 use super::{FaultContext, InjectionError, as_permission, require_permissions};
-use crate::{faults::revert::rollback::is_unobserved, monitors::empty_response};
+use crate::{connection::empty_response, faults::mechanisms::rollback::is_unobserved};
 use probe::Absence;
 use shutdown::check_shutdowns;
 use soak_api::{

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use kube::api::DynamicObject;
 
-use crate::{faults::FaultContext, monitors::empty_response};
+use crate::{connection::empty_response, faults::FaultContext};
 use soak_api::text;
 use soak_expr::{Scope, body_error, render_text};
 use soak_limits::{clock, fair};

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::faults::{
     FaultContext,
-    revert::rollback::{MAX_PODS, is_ready},
+    mechanisms::rollback::{MAX_PODS, is_ready},
 };
 use soak_api::{
     spec::selector,

@@ -26,14 +26,15 @@ use tokio::sync::Notify;
 use super::{MonitorContext, usage};
 use crate::{
     ephemeral::{self, State, Target},
-    faults::{InjectionError, InjectionLimits},
+    injection_error::InjectionError,
+    injection_limits::InjectionLimits,
 };
 use peers::Peers;
 use plan::Need;
 use reader::{Log, Reader};
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{Inspection, Quantity, SignalOutcome},
+    checkpoint::{Inspection, Resource, SignalOutcome},
     names::label,
     spec::{monitor::PodLeaksMonitor, selector},
     text,
@@ -44,7 +45,7 @@ use soak_helper::{
 };
 use soak_limits::{clock, memory::CacheMemory};
 use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
-use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Subject, quantities};
+use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Subject, resources};
 use trials::{Trial, Trials};
 
 pub use plan::InspectorNames;
@@ -56,7 +57,7 @@ pub use stop::stop_inspectors;
 const MAX_ENDED: usize = MAX_INSPECTED_PODS;
 /// Memory for the buffers of one log, in bytes.
 const STREAM_BYTES: usize = 128 << 10;
-/// Time for which an inspector can wait for a profile without printing a line.
+/// Time for which an inspector can wait for a series without printing a line.
 const MAX_SILENCE: Duration = Duration::from_secs(90);
 
 /// Settings for the inspectors of a run.
@@ -154,20 +155,20 @@ impl Inspectors {
         let selector = selector::parse(&monitor.selector)?;
         let container = monitor.container.as_deref();
         let foreign = if selector.selects_all() { label::RUN_UID } else { label::WORKER };
-        let mut pods = all_pods.clone();
-        pods.retain(|pod| {
-            selector.matches(pod.labels())
-                && !pod.labels().contains_key(foreign)
-                && is_path_segment(&pod.name_any())
-                && Target::find(pod, container).is_some()
-        });
+        let is_selected = |pod: &&Arc<DynamicObject>| {
+            selector.matches(pod.labels()) && !pod.labels().contains_key(foreign) && is_path_segment(&pod.name_any())
+        };
+        let mut pods: Vec<Pod> = all_pods.iter().filter(is_selected).map(|pod| ephemeral::parse(pod)).collect();
+        pods.retain(|pod| Target::find(pod, container).is_some());
         if !self.has_caught_up {
             self.catch_up(monitor, place, &pods)?;
         }
         self.note_ends(&pods, container);
         self.settle_signals(&pods, container);
-        pods.retain(|pod| is_serving(pod));
-        self.count_peers(&pods, &all_pods);
+        let serving: Vec<&DynamicObject> = all_pods.iter().map(|pod| &**pod).filter(|pod| is_serving(pod)).collect();
+        let uids: BTreeSet<&str> = serving.iter().map(|pod| uid(*pod)).collect();
+        pods.retain(|pod| uids.contains(uid(pod)));
+        self.count_peers(&pods, &serving);
         self.skipped_pods = self.names.choose(&mut pods);
         let targets: Vec<Target<'_>> = pods.iter().filter_map(|pod| Target::find(pod, container)).collect();
         let trials: Vec<_> = targets.iter().filter_map(|it| Some((*it, self.find_trial(it)?))).collect();
@@ -205,14 +206,14 @@ impl Inspectors {
         for reader in &self.readers {
             let mut received = reader.received.lock();
             if !received.has_ended {
-                for (quantity, value) in &received.values {
-                    let range = results.values.entry(quantity.clone()).or_insert(Range { min: *value, max: *value });
+                for (resource, value) in &received.values {
+                    let range = results.values.entry(resource.clone()).or_insert(Range { min: *value, max: *value });
                     *range = Range { min: range.min.min(*value), max: range.max.max(*value) };
                 }
             }
             results.collections.append(&mut received.collections);
             self.peers.rename(&mut received.inspection);
-            if !received.inspection.profiles.is_empty() {
+            if !received.inspection.all_series.is_empty() {
                 results.latest.push(received.inspection.clone());
             }
         }
@@ -220,12 +221,7 @@ impl Inspectors {
     }
 
     /// Reads the last inspector of each pod that has ended, which it may have done while the operator was down.
-    fn catch_up(
-        &mut self,
-        monitor: &PodLeaksMonitor,
-        place: &Place<'_>,
-        pods: &[Arc<DynamicObject>],
-    ) -> Result<(), String> {
+    fn catch_up(&mut self, monitor: &PodLeaksMonitor, place: &Place<'_>, pods: &[Pod]) -> Result<(), String> {
         for target in pods.iter().filter_map(|pod| Target::find(pod, monitor.container.as_deref())) {
             let has_log = |name| matches!(ephemeral::state(target.pod, name), Some(State::Exited { status, .. }) if status != ExitStatus::OtherUser);
             if let Some((name, restarts)) = self.names.of(target.pod).into_iter().rfind(|(name, _)| has_log(name))
@@ -261,7 +257,7 @@ impl Inspectors {
         monitor: &PodLeaksMonitor,
         place: &Place<'_>,
         target: &Target<'_>,
-    ) -> Result<Vec<(Quantity, f64)>, String> {
+    ) -> Result<Vec<(Resource, f64)>, String> {
         let Some(id) = target.running_id() else { return Ok(Vec::new()) };
         match self.names.need(target) {
             Need::Follow(name) => {
@@ -298,8 +294,8 @@ impl Inspectors {
             return Ok(());
         };
         self.is_starting = true;
-        let is_quantity = |item: &String| quantities(monitor).any(|quantity| quantity.to_string() == *item);
-        let mut ignore = monitor.ignore.iter().filter(|item| !item.is_empty() && !is_quantity(item)).cloned().collect();
+        let is_resource = |item: &String| resources(monitor).any(|resource| resource.to_string() == *item);
+        let mut ignore = monitor.ignore.iter().filter(|item| !item.is_empty() && !is_resource(item)).cloned().collect();
         peers::add_addresses(&mut ignore, place.api.clone().into_client(), place.namespace).await;
         let config = Config {
             container: id.to_owned(),
@@ -307,7 +303,7 @@ impl Inspectors {
             lifetime: self.settings.lifetime,
             memory_limit: target.memory_limit(),
             collections,
-            has_host_network: target.pod.data["spec"]["hostNetwork"] == true,
+            has_host_network: target.pod_spec.host_network == Some(true),
             pprof_port: monitor.pprof_port,
             gauges: monitor.gauges.clone(),
             ignore,
@@ -363,8 +359,8 @@ impl Inspectors {
         if let Some(index) = self.readers.iter().position(|reader| reader.id == id) {
             return Ok(&self.readers[index]);
         }
-        let quantities: Vec<Quantity> = quantities(monitor).collect();
-        let bytes = (self.readers.len() + 1) * (STREAM_BYTES + MAX_LINE_BYTES * quantities.len());
+        let resources: Vec<Resource> = resources(monitor).collect();
+        let bytes = (self.readers.len() + 1) * (STREAM_BYTES + MAX_LINE_BYTES * resources.len());
         self.memory.resize(bytes).map_err(|error| error.to_string())?;
         let pod = target.pod.name_any();
         let inspection = Inspection {
@@ -379,7 +375,7 @@ impl Inspectors {
             pod,
             container: name.to_owned(),
             interval: self.interval,
-            quantities,
+            resources,
             redact: self.settings.redact.clone(),
             signals: self.settings.signals.clone(),
             news: self.news.clone(),
@@ -389,7 +385,7 @@ impl Inspectors {
     }
 
     /// Updates the signals of this monitor from the states of their containers.
-    fn settle_signals(&self, pods: &[Arc<DynamicObject>], container: Option<&str>) {
+    fn settle_signals(&self, pods: &[Pod], container: Option<&str>) {
         // A log that is still being read can say that its signal was harmless.
         let unread: Vec<&Reader> = self.readers.iter().filter(|it| it.received.lock().is_unread()).collect();
         let has_changed = self.settings.signals.update(|signal| {
@@ -405,17 +401,16 @@ impl Inspectors {
     }
 
     /// Tells each reader how many pods share the work with its pod: the selected ones, and the others of their owners.
-    fn count_peers(&self, selected: &[Arc<DynamicObject>], all: &[Arc<DynamicObject>]) {
-        let owner = |pod: &DynamicObject| pod.owner_references().first().map_or(uid(pod), |it| &it.uid).to_owned();
-        let owners: BTreeSet<String> = selected.iter().map(|pod| owner(pod)).collect();
-        let count = all.iter().filter(|pod| is_serving(pod) && owners.contains(&owner(pod))).count();
+    fn count_peers(&self, selected: &[Pod], serving: &[&DynamicObject]) {
+        let owners: BTreeSet<&str> = selected.iter().map(owner).collect();
+        let count = serving.iter().filter(|pod| owners.contains(owner(**pod))).count();
         for reader in &self.readers {
             reader.received.lock().add_peer_count(count.try_into().unwrap_or(u32::MAX));
         }
     }
 
     /// Tells the readers which inspectors have ended and why, and drops the oldest of them.
-    fn note_ends(&mut self, pods: &[Arc<DynamicObject>], container: Option<&str>) {
+    fn note_ends(&mut self, pods: &[Pod], container: Option<&str>) {
         for reader in &self.readers {
             let found = find_pod(pods, &reader.id);
             let mut received = reader.received.lock();
@@ -436,13 +431,18 @@ impl Inspectors {
     }
 }
 
-fn inspection_id(pod: &DynamicObject, inspector: &str) -> String {
+fn inspection_id(pod: &Pod, inspector: &str) -> String {
     format!("{}/{inspector}", text::head(uid(pod), 64))
 }
 
 /// Returns the pod of an inspection, and the name of its inspector.
-fn find_pod<'a>(pods: &'a [Arc<DynamicObject>], id: &'a str) -> Option<(&'a DynamicObject, &'a str)> {
-    pods.iter().find_map(|pod| Some((&**pod, id.strip_prefix(&inspection_id(pod, ""))?)))
+fn find_pod<'a>(pods: &'a [Pod], id: &'a str) -> Option<(&'a Pod, &'a str)> {
+    pods.iter().find_map(|pod| Some((pod, id.strip_prefix(&inspection_id(pod, ""))?)))
+}
+
+/// Returns the UID of the owner of a pod, or else that of the pod.
+fn owner(pod: &impl ResourceExt) -> &str {
+    pod.owner_references().first().map_or_else(|| uid(pod), |owner| &owner.uid)
 }
 
 fn is_serving(pod: &DynamicObject) -> bool {
@@ -450,17 +450,17 @@ fn is_serving(pod: &DynamicObject) -> bool {
 }
 
 /// Returns the variable `resources` of a pod. The sample is its memory.
-fn subject(target: &Target<'_>, values: Vec<(Quantity, f64)>) -> Subject {
+fn subject(target: &Target<'_>, values: Vec<(Resource, f64)>) -> Subject {
     let name = target.pod.name_any();
     let created_at = &target.pod.metadata.creation_timestamp;
     let mut value = json!({"name": name, "uid": uid(target.pod), "createdAt": created_at, "restarts": target.restarts(), "gauges": {}});
     if let Some(limit) = target.memory_limit() {
         value["memoryLimit"] = limit.into();
     }
-    for (quantity, number) in values {
-        match quantity {
-            Quantity::Gauge(name) => value["gauges"][name] = number.into(),
-            _ => value[quantity.to_string()] = number.into(),
+    for (resource, number) in values {
+        match resource {
+            Resource::Gauge(name) => value["gauges"][name] = number.into(),
+            _ => value[resource.to_string()] = number.into(),
         }
     }
     Subject { name, sample: value.get("memory").and_then(Value::as_f64), value }

@@ -26,7 +26,7 @@ impl Peers {
         if self.0.len() >= MAX_ADDRESSES {
             return None;
         }
-        let mut addresses = inspection.profiles.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
+        let mut addresses = inspection.all_series.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
         addresses.find(|address| !address.is_loopback() && !self.0.contains_key(address))
     }
 
@@ -47,10 +47,10 @@ impl Peers {
     /// Replaces the known addresses in the names of sites.
     pub(super) fn rename(&self, inspection: &mut Arc<Inspection>) {
         let name_of = |peer: Option<IpAddr>| self.0.get(&peer?)?.as_ref();
-        if !inspection.profiles.iter().flat_map(|it| &it.sites).any(|site| name_of(site.peer).is_some()) {
+        if !inspection.all_series.iter().flat_map(|it| &it.sites).any(|site| name_of(site.peer).is_some()) {
             return;
         }
-        for site in Arc::make_mut(inspection).profiles.iter_mut().flat_map(|it| &mut it.sites) {
+        for site in Arc::make_mut(inspection).all_series.iter_mut().flat_map(|it| &mut it.sites) {
             if let Some(name) = name_of(site.peer)
                 && let Some(address) = site.peer.take()
             {

@@ -1,8 +1,9 @@
 //! Chooses the pods of a `podLeaks` monitor, and decides from the state of each one which inspector it needs.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use kube::{ResourceExt, api::DynamicObject};
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
 
 use crate::ephemeral::{self, State, Target};
 use soak_api::records::digest;
@@ -40,7 +41,7 @@ impl InspectorNames {
     }
 
     /// Returns the inspectors of a pod, oldest first, each with the number of restarts of its target.
-    pub(super) fn of<'a>(&self, pod: &'a DynamicObject) -> Vec<(&'a str, u64)> {
+    pub(super) fn of<'a>(&self, pod: &'a Pod) -> Vec<(&'a str, u64)> {
         let parse = |name: &'a str| {
             let (restarts, number) = name.strip_prefix(&self.0)?.split_once('-')?;
             Some((restarts.parse().ok()?, number.parse::<usize>().ok()?, name))
@@ -75,10 +76,10 @@ impl InspectorNames {
     }
 
     /// Keeps the pods to inspect: those that have an inspector, and then the oldest ones of each owner in turn. Returns the number of others.
-    pub(super) fn choose(&self, pods: &mut Vec<Arc<DynamicObject>>) -> usize {
+    pub(super) fn choose(&self, pods: &mut Vec<Pod>) -> usize {
         pods.sort_by_cached_key(|pod| (self.of(pod).is_empty(), pod.creation_timestamp(), pod.name_any()));
         let mut counts = BTreeMap::<String, usize>::new();
-        let mut rank = |pod: Arc<DynamicObject>| {
+        let mut rank = |pod: Pod| {
             let count = counts
                 .entry(pod.owner_references().first().map(|owner| owner.uid.clone()).unwrap_or_default())
                 .or_default();
@@ -124,17 +125,15 @@ mod tests {
             Need::Problem("the inspector has failed 3 times: exit code 137".into())
         );
         assert_eq!(need(1, &vec![exited(137); 3]), Need::Start("i-1-1".into()));
-        let Need::Problem(cure) = need(0, &[json!({"waiting": {"reason": "ImagePullBackOff"}})]) else {
-            unreachable!()
-        };
-        assert!(cure.contains("pull secret"), "{cure}");
+        let Need::Problem(fix) = need(0, &[json!({"waiting": {"reason": "ImagePullBackOff"}})]) else { unreachable!() };
+        assert!(fix.contains("pull secret"), "{fix}");
     }
 
     #[test]
     fn small_workload_is_inspected_next_to_large_one() {
         let pod = |name: String, owner: &str| {
             let owners = json!([{"apiVersion": "v1", "kind": "K", "name": owner, "uid": owner}]);
-            Arc::new(serde_json::from_value(json!({"metadata": {"name": name, "ownerReferences": owners}})).unwrap())
+            serde_json::from_value(json!({"metadata": {"name": name, "ownerReferences": owners}})).unwrap()
         };
         let mut pods: Vec<_> =
             (0..30).map(|number| pod(format!("api-{number}"), "api")).chain([pod("db".into(), "db")]).collect();

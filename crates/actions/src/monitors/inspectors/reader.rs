@@ -16,11 +16,11 @@ use super::Signals;
 
 use crate::log_lines::LogLines;
 use soak_api::{
-    checkpoint::{Inspection, Profile, Quantity},
+    checkpoint::{Inspection, Resource, ResourceSeries},
     records::Collection,
     text,
 };
-use soak_helper::ephemeral::inspect::{Line, MAX_PROFILE_INTERVAL};
+use soak_helper::ephemeral::inspect::{Line, MAX_SERIES_INTERVAL};
 use soak_limits::fair;
 use soak_net::cluster::error::{ApiFailure, Class};
 
@@ -36,7 +36,7 @@ pub type Redact = Arc<dyn Fn(String) -> String + Send + Sync>;
 pub(super) struct Received {
     pub(super) inspection: Arc<Inspection>,
     /// Latest values.
-    pub(super) values: BTreeMap<Quantity, f64>,
+    pub(super) values: BTreeMap<Resource, f64>,
     /// Whether the runtime of the program isn't known yet.
     pub(super) is_starting: bool,
     /// Time of the latest line, or of the start of the reader.
@@ -77,8 +77,8 @@ pub(super) struct Log {
     pub(super) pod: String,
     pub(super) container: String,
     pub(super) interval: Duration,
-    /// Quantities of the monitor. The target can write to the log too, so others are ignored.
-    pub(super) quantities: Vec<Quantity>,
+    /// Resources of the monitor. The target can write to the log too, so others are ignored.
+    pub(super) resources: Vec<Resource>,
     pub(super) redact: Redact,
     pub(super) signals: Signals,
     /// Notified for lines that should not wait for the next sample.
@@ -135,8 +135,8 @@ impl Log {
     }
 
     async fn read(&self, until: &mut DateTime<Utc>, received: &Mutex<Received>) -> Result<(), ApiFailure> {
-        // These lines include the latest profile of each quantity.
-        let samples = MAX_PROFILE_INTERVAL.as_secs() / self.interval.as_secs().max(1);
+        // These lines include the latest series of each resource.
+        let samples = MAX_SERIES_INTERVAL.as_secs() / self.interval.as_secs().max(1);
         let tail_lines = Some(i64::try_from(samples).unwrap_or(0) + 48);
         let params =
             LogParams { container: Some(self.container.clone()), follow: true, tail_lines, ..LogParams::default() };
@@ -158,7 +158,7 @@ impl Log {
         received.heard_at = Instant::now();
         match line {
             Line::Sample { runtime, is_starting, mut values } => {
-                values.retain(|quantity, _| self.quantities.contains(quantity));
+                values.retain(|resource, _| self.resources.contains(resource));
                 received.values = values;
                 if received.inspection.runtime != runtime || received.is_starting != is_starting {
                     Arc::make_mut(&mut received.inspection).runtime = runtime;
@@ -166,16 +166,16 @@ impl Log {
                     self.news.notify_one();
                 }
             }
-            Line::Profile(profile) if self.quantities.contains(&profile.quantity) => {
-                if received.inspection.profile(&profile.quantity).is_none() {
+            Line::Series(series) if self.resources.contains(&series.resource) => {
+                if received.inspection.series(&series.resource).is_none() {
                     self.news.notify_one();
                 }
-                let profiles = &mut Arc::make_mut(&mut received.inspection).profiles;
-                profiles.retain(|known| known.quantity != profile.quantity);
-                profiles.push(self.clean(profile));
-                profiles.sort_by(|one, other| one.quantity.cmp(&other.quantity));
+                let all_series = &mut Arc::make_mut(&mut received.inspection).all_series;
+                all_series.retain(|known| known.resource != series.resource);
+                all_series.push(self.clean(series));
+                all_series.sort_by(|one, other| one.resource.cmp(&other.resource));
             }
-            Line::Profile(_) => {}
+            Line::Series(_) => {}
             Line::Collection { at, milliseconds } => {
                 Arc::make_mut(&mut received.inspection).pause_milliseconds = milliseconds;
                 if received.collections.len() < MAX_COLLECTIONS {
@@ -190,18 +190,18 @@ impl Log {
         }
     }
 
-    /// Limits the size of a profile, and removes the values of Secrets from its names.
-    fn clean(&self, mut profile: Profile) -> Profile {
+    /// Limits the size of a series, and removes the values of Secrets from its names.
+    fn clean(&self, mut series: ResourceSeries) -> ResourceSeries {
         let clean =
             |name: &mut String, limit| *name = text::cut(&text::printable(&(self.redact)(std::mem::take(name))), limit);
-        profile.sites.truncate(Profile::MAX_SITES);
-        for site in &mut profile.sites {
-            site.stack.truncate(Profile::MAX_FRAMES);
+        series.sites.truncate(ResourceSeries::MAX_SITES);
+        for site in &mut series.sites {
+            site.stack.truncate(ResourceSeries::MAX_FRAMES);
             site.stack.shrink_to_fit();
             let names = site.stack.iter_mut().flat_map(|frame| [&mut frame.function, &mut frame.file]);
-            names.chain([&mut site.name]).for_each(|name| clean(name, Profile::MAX_NAME_BYTES));
+            names.chain([&mut site.name]).for_each(|name| clean(name, ResourceSeries::MAX_NAME_BYTES));
         }
-        profile.gap.iter_mut().for_each(|gap| clean(&mut gap.message, text::MESSAGE));
-        profile
+        series.gap.iter_mut().for_each(|gap| clean(&mut gap.message, text::MESSAGE));
+        series
     }
 }

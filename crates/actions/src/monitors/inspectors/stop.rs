@@ -36,8 +36,10 @@ pub async fn stop_inspectors(
         for pod in
             page.iter().filter(|pod| is_path_segment(&pod.name_any()) && pod.metadata.deletion_timestamp.is_none())
         {
+            let is_running = usage::is_running(pod);
+            let pod = &ephemeral::parse(pod);
             for (name, _) in names.of(pod) {
-                is_starting |= ephemeral::state(pod, name) == Some(State::Starting) && usage::is_running(pod);
+                is_starting |= ephemeral::state(pod, name) == Some(State::Starting) && is_running;
                 if let Some(stopper) = ephemeral::stopper(pod, name) {
                     ephemeral::add(&api, pod, &stopper)
                         .await

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::core::v1::Container;
+
 use super::reader::Received;
 use crate::ephemeral::Target;
 use soak_api::{
-    checkpoint::{Quantity, Runtime},
+    checkpoint::{Resource, Runtime},
     records::digest,
 };
 
@@ -27,7 +29,7 @@ impl Trial {
     /// Returns the state of an inspector that runs.
     pub(super) fn of(received: &Received, is_ready: bool) -> Self {
         match received.inspection.runtime {
-            Runtime::Jvm | Runtime::Node if received.inspection.profile(&Quantity::Heap).is_none() => Self::Open,
+            Runtime::Jvm | Runtime::Node if received.inspection.series(&Resource::Heap).is_none() => Self::Open,
             Runtime::Other if received.is_starting => Self::Open,
             Runtime::Other if !is_ready => Self::Stalled,
             _ => Self::Passed,
@@ -81,17 +83,18 @@ impl Trials {
 
 /// Returns a digest of the fields that choose the program in an image.
 fn program(target: &Target<'_>) -> String {
-    digest(&["image", "command", "args", "env"].map(|field| target.spec[field].to_string()).join(" "))
+    let Container { image, command, args, env, .. } = target.spec;
+    digest(&format!("{:?}", (image, command, args, env)))
 }
 
 #[cfg(test)]
 mod tests {
-    use kube::api::DynamicObject;
+    use k8s_openapi::api::core::v1::Pod;
     use serde_json::json;
 
     use super::*;
 
-    fn pod(image: &str, script: &str, is_ready: bool) -> DynamicObject {
+    fn pod(image: &str, script: &str, is_ready: bool) -> Pod {
         serde_json::from_value(json!({
             "metadata": {},
             "spec": {"containers": [{"name": "main", "image": image, "args": [script]}]},
@@ -101,7 +104,7 @@ mod tests {
     }
 
     /// Returns which pods get an inspector while that of the first pod has a state.
-    fn admit(state: Option<Trial>, pods: &[DynamicObject]) -> Vec<bool> {
+    fn admit(state: Option<Trial>, pods: &[Pod]) -> Vec<bool> {
         let targets: Vec<_> = pods.iter().map(|pod| Target::find(pod, None).unwrap()).collect();
         let mut trials = Trials::default();
         trials.update(state.map(|state| (targets[0], state)).as_slice());

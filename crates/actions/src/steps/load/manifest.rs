@@ -26,7 +26,7 @@ use soak_api::{
 use soak_expr::{Scope, render_json};
 use soak_helper::PROGRAM;
 use soak_limits::clock;
-use soak_load::config::Config;
+use soak_load_config::Config;
 use soak_plan::{
     StepResult,
     run::{LoadPlan, StepPlan, names::worker_name},
@@ -153,8 +153,9 @@ fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope
     let rendered = render_json(templates, scope);
     let mut rendered =
         rendered.map_err(|error| StepResult::failed(Reason::InvalidExpression, format!("{}: {error}", plan.field)))?;
-    if let Some(generator) = rendered.get_mut(plan.spec.generator()) {
-        keep_strings(&templates[plan.spec.generator()], generator);
+    let field: &str = plan.spec.generator().into();
+    if let Some(generator) = rendered.get_mut(field) {
+        keep_strings(&templates[field], generator);
     }
     match fields.with_evaluated(rendered).fields(&plan.field) {
         Ok(load) => Ok(load.spec.clone()),

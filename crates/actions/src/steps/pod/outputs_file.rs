@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use crate::steps::outputs::{MAX_OUTPUTS, to_output_value};
 use soak_api::checkpoint::OutputValue;
+use soak_plan::protocol::observations::Mentions;
 
 /// Maximum length of an output name.
 const MAX_NAME_LENGTH: usize = 63;
@@ -54,7 +55,7 @@ pub(crate) fn has_unread(message: &str, outputs: &Outputs) -> bool {
 }
 
 /// Returns the words in lowercase that a message has before a colon or a number. One of them can be an output in an unknown form.
-pub(crate) fn mentioned_names(message: &str) -> BTreeSet<String> {
+pub(crate) fn mentioned_names(message: &str) -> Mentions {
     let mut names = BTreeSet::new();
     for line in message.lines() {
         let mut rest = line;
@@ -68,7 +69,7 @@ pub(crate) fn mentioned_names(message: &str) -> BTreeSet<String> {
             rest = after.trim_start_matches(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         }
     }
-    names
+    Mentions(names)
 }
 
 fn parse_object(text: &str) -> Result<Map<String, Value>, String> {

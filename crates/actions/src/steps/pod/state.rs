@@ -132,7 +132,7 @@ fn main_container_result(pod: &PodSummary, terminated: &Terminated<'_>, timed_ou
     let outputs = outputs.unwrap_or_default();
     StepResult {
         has_unread_outputs: outputs_file::has_unread(terminated.message, &outputs),
-        mentioned_names: outputs_file::mentioned_names(terminated.message),
+        mentions: Some(outputs_file::mentioned_names(terminated.message).into()),
         outputs,
         running_at: terminated.started_at,
         finished_at: terminated.finished_at,

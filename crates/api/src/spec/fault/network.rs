@@ -39,7 +39,8 @@ pub struct PeerService {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkFault {
-    /// Mechanism that blocks the connections. `Node` (default): routes that a helper pod on the node adds. `NetworkPolicy`: a
+    /// Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault
+    /// has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a
     /// NetworkPolicy, which the network plugin of the cluster must enforce. It can't isolate one of several pods with the same labels.
     #[serde(default)]
     pub mode: PartitionMode,

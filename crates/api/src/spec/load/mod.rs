@@ -96,14 +96,14 @@ pub struct LoadSpec {
 }
 
 impl LoadSpec {
-    /// Returns the name of the field with the generator.
-    pub const fn generator(&self) -> &'static str {
+    /// Returns the generator.
+    pub const fn generator(&self) -> GeneratorKind {
         match self {
-            Self { k6: Some(_), .. } => "k6",
-            Self { locust: Some(_), .. } => "locust",
-            Self { grpc: Some(_), .. } => "grpc",
-            Self { tcp: Some(_), .. } => "tcp",
-            _ => "http",
+            Self { k6: Some(_), .. } => GeneratorKind::K6,
+            Self { locust: Some(_), .. } => GeneratorKind::Locust,
+            Self { grpc: Some(_), .. } => GeneratorKind::Grpc,
+            Self { tcp: Some(_), .. } => GeneratorKind::Tcp,
+            _ => GeneratorKind::Http,
         }
     }
 
@@ -354,4 +354,32 @@ pub struct LocustLoad {
     /// Whether the workers divide the users of a `LoadTestShape`, and a step ends with the shape. Otherwise, each worker starts all of them.
     #[serde(default, skip_serializing_if = "is_false")]
     pub share_shape: bool,
+}
+
+/// Program that sends the requests of a load. It has the name of its field in a manifest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::IntoStaticStr)]
+#[serde(rename_all = "camelCase")]
+#[strum(serialize_all = "camelCase")]
+pub enum GeneratorKind {
+    /// The built-in generator with HTTP.
+    Http,
+    /// The built-in generator with gRPC.
+    Grpc,
+    /// The built-in generator with TCP.
+    Tcp,
+    /// A script of k6.
+    K6,
+    /// A script of Locust.
+    Locust,
+    /// A kind of another release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl GeneratorKind {
+    /// Returns whether a script of the user sends the requests.
+    pub const fn is_script(self) -> bool {
+        matches!(self, Self::K6 | Self::Locust)
+    }
 }

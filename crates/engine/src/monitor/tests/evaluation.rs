@@ -146,7 +146,7 @@ fn source_defines_field_and_variable_name() {
     ] {
         let of = |spec: &Value| json!({"name": "m", source: spec, "alerts": [{"name": "A", "when": format!("{variable} == null")}]});
         let plan = parse(&[serde_json::from_value(of(&spec)).unwrap()]).unwrap().remove(0);
-        assert_eq!((plan.source.kind(), plan.source.variable()), (source, variable));
+        assert_eq!((plan.source.kind().into(), plan.source.variable()), (source, variable));
         let wrong: Value = serde_json::from_str(&spec.to_string().replace("${run}", "${unknown}")).unwrap();
         let error = parse(&[serde_json::from_value(of(&wrong)).unwrap()]).unwrap_err();
         assert!(error.path.starts_with(&format!("spec.monitors[0].{source}.")), "{error}");

@@ -66,7 +66,7 @@ pub(super) fn finish_attempt(
         failure,
         outputs,
         has_unread_outputs,
-        mentioned_names,
+        mentions,
         exit_code,
         running_at,
         finished_at,
@@ -88,7 +88,8 @@ pub(super) fn finish_attempt(
     step.exit_code = exit_code;
     step.pod = pod.or(step.pod.take());
     step.node = node;
-    let is_unread = |name: &String| !outputs.contains_key(name) && mentioned_names.contains(&name.to_lowercase());
+    let is_unread =
+        |name: &String| !outputs.contains_key(name) && mentions.as_ref().is_some_and(|it| it.contains(name));
     step.has_unread_outputs = has_unread_outputs || input.plan.checked_outputs.iter().any(is_unread);
     let unusable = store_outputs(step, outputs, context).err();
     if is_stopping_after_failure(step) {

@@ -98,11 +98,9 @@ fn triggered_run_with_name_of_scheduled_run_is_reported() {
     let (holds, reason, message) = world.ready();
     assert_eq!((holds, reason), (ConditionStatus::False, "AlreadyExists"));
     assert!(message.contains("another SoakRun is named nightly-202611260200; delete it"), "{message}");
-    assert!(
-        world.requested_runs.is_empty()
-            && world.status().pending_run.is_none()
-            && !world.run("nightly-202611260200").aborting
-    );
+    assert!(world.requested_runs.is_empty());
+    assert!(world.status().pending_run.is_none());
+    assert!(!world.run("nightly-202611260200").aborting);
     world.observation.runs.clear();
     world.reconcile();
     assert_eq!(world.status().last_schedule_time, Some(at("26T02:00:00")));

@@ -101,12 +101,12 @@ fn expect_success(spec: Value, duration: TimeDelta) -> RunState {
 }
 
 #[test]
-fn cycles_of_three_days_lose_nothing() {
+fn rare_cycles_of_three_days_lose_nothing() {
     assert!(expect_success(spec("10m", json!({"duration": "72h"})), HOUR * 72).cycles.completed > 380);
 }
 
 #[test]
-fn single_cycle_can_take_three_days() {
+fn rare_single_cycle_can_take_three_days() {
     expect_success(spec("72h", json!({"cycles": 1})), HOUR * 72);
 }
 

@@ -79,7 +79,7 @@ fn measure_worst(
     });
     let (names, series): (Vec<_>, Vec<_>) = with_samples.unzip();
     let WorstGrowth { growth, subject, restarts, samples, unjudged, restless } = worst_growth(&series, goal)?;
-    let life = match restarts {
+    let uptime = match restarts {
         None => String::new(),
         Some(0) => " before its first restart".into(),
         Some(count) => format!(" after restart {count}"),
@@ -88,7 +88,8 @@ fn measure_worst(
         0 => String::new(),
         count => format!(" ({count} of {} {plural} had too few samples or only warmed up)", subjects.len()),
     };
-    let mut measured = describe(check, &growth, format!(" in {noun} {}{life}{ignored}", names[subject]), Some(samples));
+    let mut measured =
+        describe(check, &growth, format!(" in {noun} {}{uptime}{ignored}", names[subject]), Some(samples));
     measured.worst = Some(names[subject].clone());
     if let Some(restless) = restless {
         measured.remark = format!("; {noun} {} restarted too often to be judged", names[restless]);

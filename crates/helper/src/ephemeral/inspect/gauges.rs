@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 
 use super::{Trackers, http, sockets, tracker::Snapshot};
 use soak_api::{
-    checkpoint::{GapCause, Quantity},
+    checkpoint::{GapCause, Resource},
     spec::monitor::Gauges,
 };
 
@@ -14,13 +14,13 @@ pub(super) async fn measure(trackers: &mut Trackers, millis: i64, gauges: &Gauge
     let server = server.map_or((Ipv4Addr::LOCALHOST, gauges.port).into(), |socket| socket.address());
     let page = http::get(server, gauges.path.as_deref().unwrap_or("/metrics")).await.map(soak_api::limits::text);
     for name in &gauges.names {
-        let quantity = Quantity::Gauge(name.clone());
+        let resource = Resource::Gauge(name.clone());
         match page.as_deref().map(|page| parse(page, name, ignore)) {
-            Ok(Some(snapshot)) => trackers.get(quantity).add_snapshot(millis, snapshot),
+            Ok(Some(snapshot)) => trackers.get(resource).add_snapshot(millis, snapshot),
             Ok(None) => {
-                trackers.set_gap(quantity, GapCause::Failed, &format!("port {} serves no metric {name}", gauges.port));
+                trackers.set_gap(resource, GapCause::Failed, &format!("port {} serves no metric {name}", gauges.port));
             }
-            Err(error) => trackers.set_gap(quantity, GapCause::Failed, &error.to_string()),
+            Err(error) => trackers.set_gap(resource, GapCause::Failed, &error.to_string()),
         }
     }
 }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::ephemeral::target::Process;
 use soak_api::{
-    checkpoint::{GapCause, Quantity},
+    checkpoint::{GapCause, Resource},
     text,
 };
 
@@ -42,8 +42,8 @@ impl Open {
                     process.name, process.user
                 );
                 let cause = if count.is_some() { GapCause::OnlyCounted } else { GapCause::Impossible };
-                trackers.set_gap(Quantity::Sockets, cause, &message);
-                trackers.set_gap(Quantity::Descriptors, cause, &message);
+                trackers.set_gap(Resource::Sockets, cause, &message);
+                trackers.set_gap(Resource::Descriptors, cause, &message);
                 open.hidden = open.hidden.zip(count).map(|(all, count)| all + count);
             }
         }
@@ -55,22 +55,22 @@ fn living(processes: &[Process]) -> impl Iterator<Item = &Process> {
     processes.iter().filter(|process| !process.is_zombie)
 }
 
-/// Adds a sample of each quantity.
+/// Adds a sample of each resource.
 pub(super) fn add_totals(trackers: &mut Trackers, millis: i64, processes: &[Process]) {
     let Open { readable, hidden } = Open::read(trackers, processes);
-    let mut add = |quantity, total| trackers.get(quantity).add_total(millis, total);
-    add(Quantity::Memory, anonymous_memory(processes));
-    add(Quantity::Threads, living(processes).map(|it| f64::from(it.threads)).sum());
-    add(Quantity::Processes, processes.len() as f64);
+    let mut add = |resource, total| trackers.get(resource).add_total(millis, total);
+    add(Resource::Memory, anonymous_memory(processes));
+    add(Resource::Threads, living(processes).map(|it| f64::from(it.threads)).sum());
+    add(Resource::Processes, processes.len() as f64);
     if let Some(hidden) = hidden {
-        add(Quantity::Descriptors, hidden as f64 + readable.count());
+        add(Resource::Descriptors, hidden as f64 + readable.count());
     }
     if hidden == Some(0) {
-        add(Quantity::Sockets, readable.socket_count());
+        add(Resource::Sockets, readable.socket_count());
     }
 }
 
-/// Adds a sample of each quantity with its sites, and finds the limits. This takes longer than the totals.
+/// Adds a sample of each resource with its sites, and finds the limits. This takes longer than the totals.
 pub(super) fn add_snapshots(trackers: &mut Trackers, millis: i64, processes: &[Process], ignore: &[String]) {
     let Open { readable, hidden } = Open::read(trackers, processes);
     let [mut memory, mut threads, mut names, mut files, mut peers] = std::array::from_fn(|_| Snapshot::new(ignore));
@@ -87,16 +87,16 @@ pub(super) fn add_snapshots(trackers: &mut Trackers, millis: i64, processes: &[P
     }
     readable.add_sockets(&mut peers);
     readable.add_files(&mut files, &peers);
-    let mut add = |quantity, snapshot| trackers.get(quantity).add_snapshot(millis, snapshot);
-    add(Quantity::Memory, memory);
-    add(Quantity::Threads, threads);
-    add(Quantity::Processes, names);
+    let mut add = |resource, snapshot| trackers.get(resource).add_snapshot(millis, snapshot);
+    add(Resource::Memory, memory);
+    add(Resource::Threads, threads);
+    add(Resource::Processes, names);
     if let Some(hidden) = hidden {
         files.add("hidden descriptors", true, hidden as f64);
-        add(Quantity::Descriptors, files);
+        add(Resource::Descriptors, files);
     }
     if hidden == Some(0) {
-        add(Quantity::Sockets, peers);
+        add(Resource::Sockets, peers);
     }
     set_limits(trackers, processes);
 }
@@ -141,14 +141,14 @@ fn set_limits(trackers: &mut Trackers, processes: &[Process]) {
     let all: usize = counts.iter().map(|(count, _)| count).sum();
     let fullest = counts.into_iter().max_by_key(|(count, _)| *count);
     let files = fullest.and_then(|(count, process)| Some(process.limit("Max open files")? + (all - count) as f64));
-    trackers.get(Quantity::Descriptors).limit = files;
-    let sockets = trackers.get(Quantity::Sockets);
+    trackers.get(Resource::Descriptors).limit = files;
+    let sockets = trackers.get(Resource::Sockets);
     // The clients of a server need no local ports.
     let ports = sockets::local_ports().filter(|ports| sockets.latest <= Some(1.05 * ports));
     sockets.limit = lowest(&[files, ports]);
     let Some(largest) = living(processes).max_by_key(|process| process.threads) else { return };
     let of_cgroup = ["pids.max", "pids/pids.max"].map(|file| read_cgroup(largest, file)?.trim().parse().ok());
     let tasks = lowest(&[largest.limit("Max processes"), of_cgroup[0], of_cgroup[1]]);
-    trackers.get(Quantity::Threads).limit = tasks;
-    trackers.get(Quantity::Processes).limit = tasks;
+    trackers.get(Resource::Threads).limit = tasks;
+    trackers.get(Resource::Processes).limit = tasks;
 }

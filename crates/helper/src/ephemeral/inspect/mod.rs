@@ -32,12 +32,12 @@ use crate::ExitStatus;
 use runtimes::Program;
 use schedule::Schedule;
 use soak_api::{
-    checkpoint::{Gap, GapCause, Quantity, Runtime},
+    checkpoint::{Gap, GapCause, Resource, Runtime},
     text,
 };
 use tracker::{Snapshot, Tracker};
 
-pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_PROFILE_INTERVAL, SignalState};
+pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_SERIES_INTERVAL, SignalState};
 
 /// Arguments of an inspector.
 #[derive(Clone, Debug, Args)]
@@ -50,27 +50,27 @@ pub struct Inspect {
     pub config: Box<Config>,
 }
 
-/// Trackers of all quantities.
+/// Trackers of all resources.
 struct Trackers {
-    all: BTreeMap<Quantity, Tracker>,
+    all: BTreeMap<Resource, Tracker>,
     /// Time between two samples in milliseconds.
     width: u64,
 }
 
 impl Trackers {
-    fn get(&mut self, quantity: Quantity) -> &mut Tracker {
-        self.all.entry(quantity).or_insert_with(|| Tracker::new(self.width))
+    fn get(&mut self, resource: Resource) -> &mut Tracker {
+        self.all.entry(resource).or_insert_with(|| Tracker::new(self.width))
     }
 
-    fn set_gap(&mut self, quantity: Quantity, cause: GapCause, message: &str) {
-        self.get(quantity).gap = Some(Gap { message: text::cut(message, text::MESSAGE), cause });
+    fn set_gap(&mut self, resource: Resource, cause: GapCause, message: &str) {
+        self.get(resource).gap = Some(Gap { message: text::cut(message, text::MESSAGE), cause });
     }
 
     /// Adds a snapshot that was just taken, or the reason why it has failed.
-    fn add_result(&mut self, quantity: Quantity, snapshot: io::Result<Snapshot<'_>>) {
+    fn add_result(&mut self, resource: Resource, snapshot: io::Result<Snapshot<'_>>) {
         match snapshot {
-            Ok(snapshot) => self.get(quantity).add_snapshot(Utc::now().timestamp_millis(), snapshot),
-            Err(error) => self.set_gap(quantity, GapCause::Failed, &error.to_string()),
+            Ok(snapshot) => self.get(resource).add_snapshot(Utc::now().timestamp_millis(), snapshot),
+            Err(error) => self.set_gap(resource, GapCause::Failed, &error.to_string()),
         }
     }
 }
@@ -134,11 +134,11 @@ impl Inspector {
             self.count(age, &processes).await;
             let has_collected = self.collect(started, &processes).await;
             self.print_sample();
-            if has_collected || self.schedule.are_profiles_due(age) {
-                self.print_profiles();
+            if has_collected || self.schedule.is_print_due(age) {
+                self.print_series();
             }
-            if self.schedule.are_profiles_due(age) {
-                self.schedule.record_profiles(age);
+            if self.schedule.is_print_due(age) {
+                self.schedule.record_print(age);
             }
         }
     }
@@ -153,7 +153,7 @@ impl Inspector {
         } else {
             kernel::add_totals(&mut self.trackers, millis, processes);
         }
-        self.trackers.get(Quantity::Memory).limit = self.config.memory_limit;
+        self.trackers.get(Resource::Memory).limit = self.config.memory_limit;
         if let Some(gauges) = &self.config.gauges {
             gauges::measure(&mut self.trackers, millis, gauges, &self.config.ignore).await;
         }
@@ -192,14 +192,14 @@ impl Inspector {
     }
 
     fn print_sample(&self) {
-        let values = self.trackers.all.iter().filter_map(|(quantity, it)| Some((quantity.clone(), it.latest?)));
+        let values = self.trackers.all.iter().filter_map(|(resource, it)| Some((resource.clone(), it.latest?)));
         let runtime = self.program.as_ref().map_or(Runtime::Other, |it| it.runtime);
         print(Line::Sample { runtime, is_starting: self.is_starting, values: values.collect() });
     }
 
-    fn print_profiles(&self) {
-        for (quantity, tracker) in &self.trackers.all {
-            print(Line::Profile(tracker.profile(quantity)));
+    fn print_series(&self) {
+        for (resource, tracker) in &self.trackers.all {
+            print(Line::Series(tracker.series(resource)));
         }
     }
 }

@@ -6,12 +6,12 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{Profile, Quantity, Runtime},
+    checkpoint::{Resource, ResourceSeries, Runtime},
     spec::monitor::Gauges,
 };
 
-/// Maximum time between two profiles of a quantity.
-pub const MAX_PROFILE_INTERVAL: Duration = Duration::from_mins(10);
+/// Maximum time between two series of a resource.
+pub const MAX_SERIES_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum length of a line in bytes.
 pub const MAX_LINE_BYTES: usize = 16_000;
 
@@ -63,10 +63,11 @@ pub enum Line {
         /// Whether the container has no program yet that is old enough to say which runtime it has.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_starting: bool,
-        values: BTreeMap<Quantity, f64>,
+        values: BTreeMap<Resource, f64>,
     },
-    /// Course of a quantity since the start. It replaces all earlier ones, so a reader needs only the end of the log.
-    Profile(Profile),
+    /// Course of a resource since the start. It replaces all earlier ones, so a reader needs only the end of the log.
+    #[serde(rename = "profile")]
+    Series(ResourceSeries),
     /// Forced garbage collection.
     Collection { at: DateTime<Utc>, milliseconds: u32 },
     /// Signal that is sent at a time.
@@ -85,11 +86,11 @@ pub enum SignalState {
 }
 
 impl Line {
-    /// Returns the line as JSON. A profile that is too long loses the stacks of its last sites, and then these sites.
+    /// Returns the line as JSON. A series that is too long loses the stacks of its last sites, and then these sites.
     pub(super) fn encode(mut self) -> String {
         loop {
             let text = serde_json::to_string(&self).unwrap_or_default();
-            let Self::Profile(Profile { sites, .. }) = &mut self else { return text };
+            let Self::Series(ResourceSeries { sites, .. }) = &mut self else { return text };
             if text.len() <= MAX_LINE_BYTES || sites.is_empty() {
                 return text;
             }

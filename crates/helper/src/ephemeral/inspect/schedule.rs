@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::protocol::MAX_PROFILE_INTERVAL;
+use super::protocol::MAX_SERIES_INTERVAL;
 use soak_api::checkpoint::Inspection;
 
-/// Number of profiles in the time for which the inspector has run. Later ones are rarer, because a longer run has wider time intervals.
-const PROFILES_PER_AGE: u32 = 20;
+/// Number of series in the time for which the inspector has run. Later ones are rarer, because a longer run has wider time intervals.
+const SERIES_PER_AGE: u32 = 20;
 /// Factor by which the time until the next forced collection exceeds the last one. Pauses then stay below the 99th percentile.
 const REST_FACTOR: u32 = 100;
 /// Number of collections that a judgment needs. They have the minimum rest, so a run of five minutes has enough for pauses of half a second.
@@ -20,7 +20,7 @@ const FIRST_COLLECTION_AGE: Duration = Duration::from_millis(2_500);
 pub(super) struct Schedule {
     /// Time between two samples.
     interval: Duration,
-    profiles_at: Duration,
+    print_at: Duration,
     sites_at: Duration,
     collection_at: Duration,
     collections: u32,
@@ -30,31 +30,31 @@ impl Schedule {
     pub(super) fn new(interval: Duration) -> Self {
         Self {
             interval,
-            profiles_at: Duration::ZERO,
+            print_at: Duration::ZERO,
             sites_at: Duration::ZERO,
             collection_at: FIRST_COLLECTION_AGE.max(interval / 2),
             collections: 0,
         }
     }
 
-    pub(super) fn are_profiles_due(&self, age: Duration) -> bool {
-        age >= self.profiles_at
+    pub(super) fn is_print_due(&self, age: Duration) -> bool {
+        age >= self.print_at
     }
 
     pub(super) fn are_sites_due(&self, age: Duration) -> bool {
-        self.are_profiles_due(age) && age >= self.sites_at
+        self.is_print_due(age) && age >= self.sites_at
     }
 
     pub(super) fn is_collection_due(&self, age: Duration) -> bool {
         age >= self.collection_at
     }
 
-    pub(super) fn record_profiles(&mut self, age: Duration) {
-        self.profiles_at = age + self.period(age);
+    pub(super) fn record_print(&mut self, age: Duration) {
+        self.print_at = age + self.period(age);
     }
 
     pub(super) fn record_sites(&mut self, age: Duration, processor_time: Duration) {
-        self.sites_at = age + (SITES_REST_FACTOR * processor_time).min(MAX_PROFILE_INTERVAL);
+        self.sites_at = age + (SITES_REST_FACTOR * processor_time).min(MAX_SERIES_INTERVAL);
     }
 
     /// Records a collection for which the program may have paused. No limit shortens the minimum rest.
@@ -62,14 +62,14 @@ impl Schedule {
         self.collections = self.collections.saturating_add(1);
         let mut rest = self.period(age).max(Inspection::MIN_REST_FACTOR * pause);
         if self.collections >= FIRST_COLLECTIONS {
-            rest = rest.max((REST_FACTOR * pause).min(MAX_PROFILE_INTERVAL));
+            rest = rest.max((REST_FACTOR * pause).min(MAX_SERIES_INTERVAL));
         }
         self.collection_at = age + rest;
     }
 
-    /// Returns the time between two profiles. It ends between two samples, so that microseconds don't decide which one follows.
+    /// Returns the time between two series. It ends between two samples, so that microseconds don't decide which one follows.
     fn period(&self, age: Duration) -> Duration {
-        let period = (age / PROFILES_PER_AGE).max(2 * self.interval).min(MAX_PROFILE_INTERVAL);
+        let period = (age / SERIES_PER_AGE).max(2 * self.interval).min(MAX_SERIES_INTERVAL);
         period.saturating_sub(self.interval / 2)
     }
 }

@@ -1,10 +1,10 @@
-//! Course of one quantity and of its sites, in a size that doesn't depend on the time.
+//! Course of one resource and of its sites, in a size that doesn't depend on the time.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
 use soak_analysis::late_rise;
 use soak_api::{
-    checkpoint::{Frame, Gap, Profile, Quantity, Site, Track},
+    checkpoint::{Frame, Gap, Resource, ResourceSeries, Site, Track},
     text,
 };
 
@@ -12,10 +12,10 @@ use soak_api::{
 const MAX_TRACKED: usize = 256;
 /// Maximum number of sites in a snapshot. When there are more, the smaller half is dropped.
 const MAX_COUNTED: usize = 4 * MAX_TRACKED;
-/// Number of places in a profile that are reserved for sites of the program.
+/// Number of places in a series that are reserved for sites of the program.
 const OWN_SITES: usize = 3;
 
-/// Part of a quantity that a site holds at one time.
+/// Part of a resource that a site holds at one time.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Share {
     value: f64,
@@ -25,7 +25,7 @@ struct Share {
     stack: (Vec<Frame>, f64),
 }
 
-/// Sites of a quantity at one time.
+/// Sites of a resource at one time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Snapshot<'a> {
     ignore: &'a [String],
@@ -69,18 +69,21 @@ impl<'a> Snapshot<'a> {
             self.ignored += value;
             return;
         }
-        let share = self.shares.entry(text::cut(name, Profile::MAX_NAME_BYTES)).or_default();
+        let share = self.shares.entry(text::cut(name, ResourceSeries::MAX_NAME_BYTES)).or_default();
         share.value += value;
         share.is_generic = is_generic;
         if value > share.stack.1 {
             let own = |frame: &soak_pprof::Frame<'_>| Frame {
-                function: text::cut(&frame.function, Profile::MAX_NAME_BYTES),
-                file: text::tail(&frame.file, Profile::MAX_NAME_BYTES).to_owned(),
+                function: text::cut(&frame.function, ResourceSeries::MAX_NAME_BYTES),
+                file: text::tail(&frame.file, ResourceSeries::MAX_NAME_BYTES).to_owned(),
                 line: frame.line,
             };
             // The frame that names the site must remain, with its callers.
             let named = frames.iter().position(|frame| name.starts_with(&format!("{} (", frame.function))).unwrap_or(0);
-            let kept = frames.iter().skip(named.saturating_sub(Profile::MAX_FRAMES / 2)).take(Profile::MAX_FRAMES);
+            let kept = frames
+                .iter()
+                .skip(named.saturating_sub(ResourceSeries::MAX_FRAMES / 2))
+                .take(ResourceSeries::MAX_FRAMES);
             share.stack = (kept.map(own).collect(), value);
         }
         if self.shares.len() > MAX_COUNTED {
@@ -109,7 +112,7 @@ impl<'a> Snapshot<'a> {
     }
 }
 
-/// Course of a quantity.
+/// Course of a resource.
 pub(super) struct Tracker {
     total: Track,
     /// Course of a site that has held nothing so far.
@@ -168,16 +171,16 @@ impl Tracker {
     }
 
     /// Returns the course with the sites that have grown most.
-    pub(super) fn profile(&self, quantity: &Quantity) -> Profile {
+    pub(super) fn series(&self, resource: &Resource) -> ResourceSeries {
         // A site that has stopped growing at a limit matters too.
         let growth = |site: &Site| late_rise(&site.track.series).max((site.track.last - site.track.first) / 10.0);
         let mut grown: Vec<(f64, &Site)> =
             self.sites.values().map(|it| (growth(it), it)).filter(|it| it.0 > 0.0).collect();
         grown.sort_by(|one, other| other.0.total_cmp(&one.0));
-        let (first, rest) = grown.split_at(grown.len().min(Profile::MAX_SITES - OWN_SITES));
+        let (first, rest) = grown.split_at(grown.len().min(ResourceSeries::MAX_SITES - OWN_SITES));
         let own = rest.iter().filter(|(_, site)| !site.is_generic).take(OWN_SITES);
-        Profile {
-            quantity: quantity.clone(),
+        ResourceSeries {
+            resource: resource.clone(),
             total: self.total.clone(),
             limit: self.limit,
             sites: first.iter().chain(own).map(|(_, site)| (*site).clone()).collect(),
@@ -202,12 +205,13 @@ mod tests {
             snapshot.add("shop.Receipt", false, f64::from(16 * round));
             tracker.add_snapshot(i64::from(round) * 5_000, snapshot);
         }
-        assert_eq!(tracker.profile(&Quantity::Heap).sites[0].name, "shop.Receipt");
+        assert_eq!(tracker.series(&Resource::Heap).sites[0].name, "shop.Receipt");
     }
 
     #[test]
     fn month_of_changing_sites_fits_into_line_and_names_leak() {
-        let (mut tracker, ignore) = (Tracker::new(5_000), ["Cache".to_owned()]);
+        let mut tracker = Tracker::new(5_000);
+        let ignore = ["Cache".to_owned()];
         let frames =
             vec![soak_pprof::Frame { function: "\"".repeat(500).into(), file: "\n".repeat(500).into(), line: 1 }; 20];
         for round in 0..240 {
@@ -226,10 +230,12 @@ mod tests {
             tracker.add_snapshot(i64::from(round) * 3 * 3_600_000, snapshot);
         }
         assert!(tracker.sites.len() <= MAX_TRACKED);
-        let line = Line::Profile(tracker.profile(&Quantity::Heap)).encode();
-        let Line::Profile(profile) = serde_json::from_str(&line).unwrap() else { unreachable!() };
-        assert!(line.len() <= MAX_LINE_BYTES && profile.total.last < 1e6 && tracker.latest > Some(1e6), "{line}");
-        let own: Vec<_> = profile.sites.iter().filter(|site| !site.is_generic).map(|site| &*site.name).collect();
+        let line = Line::Series(tracker.series(&Resource::Heap)).encode();
+        let Line::Series(series) = serde_json::from_str(&line).unwrap() else { unreachable!() };
+        assert!(line.len() <= MAX_LINE_BYTES, "{line}");
+        assert!(series.total.last < 1e6, "{line}");
+        assert!(tracker.latest > Some(1e6), "{line}");
+        let own: Vec<_> = series.sites.iter().filter(|site| !site.is_generic).map(|site| &*site.name).collect();
         assert_eq!(own, ["shop.Receipt"]);
     }
 }

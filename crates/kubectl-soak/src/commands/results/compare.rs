@@ -30,7 +30,7 @@ pub(super) async fn compare(
     } else {
         print(&crate::output::text::format_comparison(&rows))?;
     }
-    let slower = rows.iter().any(report::format::is_slower);
+    let slower = rows.iter().any(report::sentences::comparison::is_slower);
     Ok(if exit_code && slower { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 

@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::{RunRecords, SampleOptions, create_report, file, render_files, run, usage_monitor};
-use crate::report::DriftDirection;
+use crate::report::{DriftDirection, sentences::cause::entry_sentence};
 use soak_api::{
-    checkpoint::{Outcome, RunPhase},
-    records::{MetricSummary, SeriesRecord},
+    checkpoint::{Cause, Outcome, RunPhase},
+    records::{HistoryEntry, MetricSummary, SeriesRecord},
 };
 
 /// Returns a run whose cycles with the fault fail, and no others.
@@ -38,6 +38,34 @@ fn few_cycles_are_counted_with_and_without_fault() {
         assert!(!text.contains('\x1b') && !text.contains("[31m"), "{name} has colors");
         assert!(!text.contains("intermittently") && !text.contains("no significant"), "{name}");
         assert!(name != "report.md" || text.lines().nth(2).unwrap().contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn entry_of_history_has_start_of_same_sentence() {
+    let errors = with_failed_check(json!({
+        "name": "errors", "outcome": "Failed", "message": "", "metric": "loads.shop", "statistic": "FailureRate",
+        "value": 83.0 / 9_922.0, "max": 0.005, "samples": 9_922,
+    }));
+    let leak =
+        with_failed_check(json!({"name": "pods/leaks", "outcome": "Failed", "message": "pod a leaks", "leak": {}}));
+    let mut growth = with_failed_check(json!({
+        "name": "leak", "outcome": "Failed", "message": "", "metric": "monitors.usage.memory", "statistic": "GrowthPerHour",
+        "value": 50 << 20, "max": 5 << 20, "unit": "B", "subject": "shop-0",
+    }));
+    growth.summary.as_mut().unwrap().monitors = vec![usage_monitor()];
+    let mut step = failing_with_fault(6);
+    step.summary.as_mut().unwrap().verdict.cause = Cause::Step { phase: "verify".into(), step: "check".into() };
+    for (records, start) in [
+        (errors, "83 of 9922 requests failed (0.837 %, limit 0.5 %)"),
+        (leak, "Pod a leaks."),
+        (growth, "Memory of pod shop-0 grows by 50 MiB per hour (allowed: 5 MiB)"),
+        (step, "Step verify/check failed in 2 of "),
+    ] {
+        let entry = HistoryEntry::from(records.summary.as_ref().unwrap());
+        for sentence in [create_report(&records, None).cause, entry_sentence(&entry)] {
+            assert!(sentence.starts_with(start), "{sentence}");
+        }
     }
 }
 

@@ -1,7 +1,9 @@
 //! Units, missing outputs, monitors without samples and several series never lead to a wrong success.
 
-use super::*;
 use RunPhase::{Failed, Inconclusive, Succeeded};
+
+use super::*;
+use soak_plan::protocol::observations::Mentions;
 
 /// Executes one cycle whose step returns an output, with a check of its maximum.
 fn with_output(name: &str, value: f64, fields: Value) -> RunState {
@@ -74,7 +76,8 @@ fn output_of_some_cycles_is_judged_on_these_cycles() {
 #[test]
 fn output_that_cannot_be_read_prevents_success() {
     let unread = StepResult { has_unread_outputs: true, ..StepResult::succeeded() };
-    let mentioning = |name: &str| StepResult { mentioned_names: [name.into()].into(), ..StepResult::succeeded() };
+    let mentioning =
+        |name: &str| StepResult { mentions: Some(Mentions([name.into()].into()).into()), ..StepResult::succeeded() };
     let world = World::new(spec(2, check(json!({"statistic": "Max", "max": 100}))));
     let status =
         execute_with(world, |cycle, _| if cycle == 2 { mentioning("skipped") } else { returning(json!({"x": 10})) });

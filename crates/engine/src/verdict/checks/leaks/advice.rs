@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::judge::{Finding, Judgment, hours, is_garbage};
 use soak_api::{
-    checkpoint::{Inspection, Quantity},
+    checkpoint::{Inspection, Resource},
     format,
 };
 
@@ -36,7 +36,7 @@ impl RunTime {
 /// Returns the shortest time for which the container of a finding must be inspected. A heap decides long before the memory does.
 pub(super) fn hours_to_decide(worst: &Finding<'_>, all: &[Finding<'_>]) -> Option<f64> {
     let own = worst.hours_to_decide();
-    if worst.judgment != Judgment::Undecided || worst.profile.quantity != Quantity::Memory {
+    if worst.judgment != Judgment::Undecided || worst.series.resource != Resource::Memory {
         return own;
     }
     let is_open = |it: &&Finding<'_>| {

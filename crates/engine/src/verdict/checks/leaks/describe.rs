@@ -3,7 +3,7 @@
 use super::judge::{Finding, Judgment, hours, is_garbage};
 use soak_analysis::{Course, Trend, trend};
 use soak_api::{
-    checkpoint::{Quantity, Runtime},
+    checkpoint::{Resource, Runtime},
     format,
     unit::Unit,
 };
@@ -23,19 +23,19 @@ pub(super) struct Limit {
 pub(super) fn first_limit(finding: &Finding<'_>) -> Option<Limit> {
     let limit = |it: &Finding<'_>| {
         let hours = if it.trend.course == Course::AtLimit { 0.0 } else { it.hours_to_limit()? };
-        let quantity = &it.profile.quantity;
-        let limit = it.profile.limit?;
-        let name = match quantity {
-            Quantity::Memory | Quantity::Heap => format!("{quantity} limit of {}", format::bytes(limit)),
-            _ => format!("limit of {}", amount(quantity, limit)),
+        let resource = &it.series.resource;
+        let limit = it.series.limit?;
+        let name = match resource {
+            Resource::Memory | Resource::Heap => format!("{resource} limit of {}", format::bytes(limit)),
+            _ => format!("limit of {}", amount(resource, limit)),
         };
         Some(Limit { hours, name })
     };
-    let memory = finding.inspection.profile(&Quantity::Memory).and_then(|profile| {
-        let trend = trend(&profile.total.series, 0.0, None);
+    let memory = finding.inspection.series(&Resource::Memory).and_then(|series| {
+        let trend = trend(&series.total.series, 0.0, None);
         // The memory grows with the bytes that leak, and a sentence has only their rate.
-        let per_hour = if finding.profile.quantity.unit() == Unit::Bytes { finding.trend } else { trend }.per_hour;
-        (trend.course != Course::Level).then_some(Finding { profile, trend: Trend { per_hour, ..trend }, ..*finding })
+        let per_hour = if finding.series.resource.unit() == Unit::Bytes { finding.trend } else { trend }.per_hour;
+        (trend.course != Course::Level).then_some(Finding { series, trend: Trend { per_hour, ..trend }, ..*finding })
     });
     let limits = [Some(*finding), memory].into_iter().flatten().filter_map(|it| limit(&it));
     limits.filter(|it| it.hours <= HOURS_PER_YEAR).min_by(|one, other| one.hours.total_cmp(&other.hours))
@@ -43,12 +43,12 @@ pub(super) fn first_limit(finding: &Finding<'_>) -> Option<Limit> {
 
 /// Returns the sentence about a finding that isn't clean.
 pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: &str) -> String {
-    let Finding { inspection, profile, judgment, trend, .. } = finding;
+    let Finding { inspection, series, judgment, trend, .. } = finding;
     let pod = &inspection.pod;
-    let quantity = &profile.quantity;
-    let per_request = per_request.map(|it| format!(" ({} per request)", format::value(it, quantity.unit().symbol())));
-    let rate = format!("{} per hour{}", amount(quantity, trend.per_hour), per_request.unwrap_or_default());
-    let growth = if trend.per_hour > 0.0 && trend.hours > 0.0 { rate } else { noun(quantity) };
+    let resource = &series.resource;
+    let per_request = per_request.map(|it| format!(" ({} per request)", format::value(it, resource.unit().symbol())));
+    let rate = format!("{} per hour{}", amount(resource, trend.per_hour), per_request.unwrap_or_default());
+    let growth = if trend.per_hour > 0.0 && trend.hours > 0.0 { rate } else { noun(resource) };
     let growth = format!("{growth}{}", describe_site(finding));
     let end = match first_limit(finding) {
         _ if inspection.ran_out_of_memory => {
@@ -69,45 +69,45 @@ pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: 
         Judgment::Undecided => format!("pod {pod} gains {growth}{end}, which can be a leak or a warm-up; {advice}"),
         Judgment::Unmeasured => describe_gap(finding),
         Judgment::TooShort | Judgment::Clean => {
-            format!("no pod has enough samples of its {}; {advice}", noun(quantity))
+            format!("no pod has enough samples of its {}; {advice}", noun(resource))
         }
     }
 }
 
 /// Returns the sentence about a resource that has too few samples for a known cause.
-pub(super) fn describe_gap(Finding { inspection, profile, .. }: &Finding<'_>) -> String {
-    let quantity = &profile.quantity;
-    let cause = profile.gap.as_ref().map_or("", |gap| &gap.message);
+pub(super) fn describe_gap(Finding { inspection, series, .. }: &Finding<'_>) -> String {
+    let resource = &series.resource;
+    let cause = series.gap.as_ref().map_or("", |gap| &gap.message);
     format!(
-        "failed to measure the {} of pod {}: {cause}; to go without, add {quantity} to podLeaks.ignore",
-        noun(quantity),
+        "failed to measure the {} of pod {}: {cause}; to go without, add {resource} to podLeaks.ignore",
+        noun(resource),
         inspection.pod
     )
 }
 
-pub(super) fn noun(quantity: &Quantity) -> String {
-    match quantity {
-        Quantity::Descriptors => "file descriptors".into(),
-        Quantity::Gauge(name) => name.clone(),
-        _ => quantity.to_string(),
+pub(super) fn noun(resource: &Resource) -> String {
+    match resource {
+        Resource::Descriptors => "file descriptors".into(),
+        Resource::Gauge(name) => name.clone(),
+        _ => resource.to_string(),
     }
 }
 
 /// Returns a text such as `12 sockets` or `3 MiB of heap`.
-fn amount(quantity: &Quantity, value: f64) -> String {
-    let of = if matches!(quantity, Quantity::Heap | Quantity::Memory | Quantity::Gauge(_)) { "of " } else { "" };
-    format!("{} {of}{}", format::value(value, quantity.unit().symbol()), noun(quantity))
+fn amount(resource: &Resource, value: f64) -> String {
+    let of = if matches!(resource, Resource::Heap | Resource::Memory | Resource::Gauge(_)) { "of " } else { "" };
+    format!("{} {of}{}", format::value(value, resource.unit().symbol()), noun(resource))
 }
 
-fn describe_site(Finding { inspection, profile, site, .. }: &Finding<'_>) -> String {
+fn describe_site(Finding { inspection, series, site, .. }: &Finding<'_>) -> String {
     let Some(site) = site else { return String::new() };
-    let link = match profile.quantity {
-        Quantity::Heap if inspection.runtime == Runtime::Jvm && site.stack.is_empty() => "with objects of the class",
-        Quantity::Heap | Quantity::Goroutines | Quantity::Gauge(_) => "in",
-        Quantity::Descriptors => "on",
-        Quantity::Sockets => "of the kind",
-        Quantity::Threads | Quantity::Processes => "named",
-        Quantity::Memory => "in the process",
+    let link = match series.resource {
+        Resource::Heap if inspection.runtime == Runtime::Jvm && site.stack.is_empty() => "with objects of the class",
+        Resource::Heap | Resource::Goroutines | Resource::Gauge(_) => "in",
+        Resource::Descriptors => "on",
+        Resource::Sockets => "of the kind",
+        Resource::Threads | Resource::Processes => "named",
+        Resource::Memory => "in the process",
     };
     format!(" {link} {}", site.name)
 }

@@ -2,7 +2,7 @@
 
 use soak_analysis::{Course, Trend, late_rise, trend};
 use soak_api::{
-    checkpoint::{Gap, GapCause, Inspection, Profile, Quantity, Runtime, Site},
+    checkpoint::{Gap, GapCause, Inspection, Resource, ResourceSeries, Runtime, Site},
     spec::monitor::PodLeaksMonitor,
     unit::Unit,
 };
@@ -31,7 +31,7 @@ pub(super) enum Judgment {
 #[derive(Clone, Copy)]
 pub(super) struct Finding<'a> {
     pub(super) inspection: &'a Inspection,
-    pub(super) profile: &'a Profile,
+    pub(super) series: &'a ResourceSeries,
     pub(super) judgment: Judgment,
     pub(super) trend: Trend,
     /// Site that holds the growing part.
@@ -42,17 +42,17 @@ impl Finding<'_> {
     /// Returns the time for which the container must run for a decision.
     pub(super) fn hours_to_decide(&self) -> Option<f64> {
         let hours = match self.trend.course {
-            Course::TooShort(hours) if self.profile.quantity == Quantity::Heap => {
+            Course::TooShort(hours) if self.series.resource == Resource::Heap => {
                 let rest = f64::from(self.inspection.pause_milliseconds) * f64::from(Inspection::MIN_REST_FACTOR);
                 return Some(hours.max(f64::from(MIN_COLLECTIONS) * rest / 3_600_000.0));
             }
             Course::TooShort(hours) => return Some(hours),
             Course::Unclear(hours) => hours,
-            Course::Steady if self.profile.quantity == Quantity::Memory => self.trend.hours,
+            Course::Steady if self.series.resource == Resource::Memory => self.trend.hours,
             Course::Steady => 3.0 * self.trend.hours,
             Course::Level | Course::AtLimit => return None,
         };
-        if self.profile.quantity != Quantity::Memory {
+        if self.series.resource != Resource::Memory {
             return Some(hours);
         }
         if is_garbage(self) {
@@ -73,14 +73,14 @@ impl Finding<'_> {
 
     /// Returns the time until the resource reaches its own limit.
     pub(super) fn hours_to_limit(&self) -> Option<f64> {
-        let hours = (self.profile.limit? - self.profile.total.last).max(0.0) / self.trend.per_hour;
+        let hours = (self.series.limit? - self.series.total.last).max(0.0) / self.trend.per_hour;
         (hours.is_finite() && self.trend.per_hour > 0.0).then_some(hours)
     }
 
     /// Returns whether this is the warm-up of a container that approaches the level of an older, clean one.
     fn warms_up_like(&self, older: &Self) -> bool {
         older.judgment == Judgment::Clean
-            && (&older.inspection.image, &older.profile.quantity) == (&self.inspection.image, &self.profile.quantity)
+            && (&older.inspection.image, &older.series.resource) == (&self.inspection.image, &self.series.resource)
             && older.trend.hours >= 1.5 * self.trend.hours
             && self.trend.level <= 1.15 * older.trend.level
     }
@@ -90,8 +90,8 @@ impl Finding<'_> {
 pub(super) fn judge<'a>(inspections: &[&'a Inspection], monitor: &PodLeaksMonitor) -> Vec<Finding<'a>> {
     let mut all: Vec<Finding<'a>> = Vec::new();
     for inspection in inspections {
-        let judged = inspection.profiles.iter().filter(|it| !monitor.ignore.contains(&it.quantity.to_string()));
-        all.extend(judged.filter_map(|profile| judge_profile(inspection, profile, monitor)));
+        let judged = inspection.all_series.iter().filter(|it| !monitor.ignore.contains(&it.resource.to_string()));
+        all.extend(judged.filter_map(|series| judge_series(inspection, series, monitor)));
     }
     let excuse = |finding: &Finding<'a>| {
         let is_growth = finding.judgment >= Judgment::Undecided && finding.trend.course != Course::AtLimit;
@@ -102,31 +102,26 @@ pub(super) fn judge<'a>(inspections: &[&'a Inspection], monitor: &PodLeaksMonito
     let mut findings: Vec<_> = all.iter().map(excuse).collect();
     findings.sort_by(|one, other| {
         let is_named =
-            |it: &Finding<'_>| it.site.is_some_and(|site| !site.is_generic) && it.profile.quantity != Quantity::Memory;
-        let key = |it: &Finding<'a>| (std::cmp::Reverse((it.judgment, is_named(it))), &it.profile.quantity);
+            |it: &Finding<'_>| it.site.is_some_and(|site| !site.is_generic) && it.series.resource != Resource::Memory;
+        let key = |it: &Finding<'a>| (std::cmp::Reverse((it.judgment, is_named(it))), &it.series.resource);
         key(one).cmp(&key(other)).then(other.trend.rise.total_cmp(&one.trend.rise))
     });
     findings
 }
 
 /// Returns the finding for a resource, or `None` if it has no samples and needs none.
-fn judge_profile<'a>(
+fn judge_series<'a>(
     inspection: &'a Inspection,
-    profile: &'a Profile,
+    series: &'a ResourceSeries,
     monitor: &PodLeaksMonitor,
 ) -> Option<Finding<'a>> {
-    let amount = amount(inspection, &profile.quantity);
-    let total = trend(&profile.total.series, amount, profile.limit);
-    let finding = |judgment, trend| Finding {
-        inspection,
-        profile,
-        judgment,
-        trend,
-        site: find_site(inspection, profile, &trend),
-    };
+    let amount = amount(inspection, &series.resource);
+    let total = trend(&series.total.series, amount, series.limit);
+    let finding =
+        |judgment, trend| Finding { inspection, series, judgment, trend, site: find_site(inspection, series, &trend) };
     let judgment = match total.course {
-        _ if is_cause_of_kill(inspection, profile) => Judgment::Leak,
-        Course::Steady | Course::AtLimit if profile.quantity == Quantity::Memory => {
+        _ if is_cause_of_kill(inspection, series) => Judgment::Leak,
+        Course::Steady | Course::AtLimit if series.resource == Resource::Memory => {
             judge_memory(&finding(Judgment::Undecided, total))
         }
         Course::Steady | Course::AtLimit => Judgment::Leak,
@@ -135,18 +130,18 @@ fn judge_profile<'a>(
         Course::TooShort(_) => Judgment::TooShort,
     };
     // The noise of the other sites can hide a leak. Only the processes have sites of memory, and they have no less noise.
-    let mut trends = profile.sites.iter().map(|site| trend(&site.track.series, amount.max(total.level / 100.0), None));
+    let mut trends = series.sites.iter().map(|site| trend(&site.track.series, amount.max(total.level / 100.0), None));
     if judgment < Judgment::Leak
-        && profile.quantity != Quantity::Memory
+        && series.resource != Resource::Memory
         && let Some(site) = trends.find(|it| it.course == Course::Steady)
     {
         // A full cache can change its content without growing.
         let judgment = if total.rise >= site.rise / 2.0 { Judgment::Leak } else { Judgment::Undecided };
         return Some(finding(judgment, Trend { level: total.level, ..site }));
     }
-    match &profile.gap {
+    match &series.gap {
         Some(gap) if judgment <= Judgment::Clean && lacks_samples(inspection, &total) => {
-            let is_needed = !is_tolerable(gap, &profile.quantity, inspection.runtime, monitor);
+            let is_needed = !is_tolerable(gap, &series.resource, inspection.runtime, monitor);
             is_needed.then(|| finding(Judgment::Unmeasured, total))
         }
         _ => Some(finding(judgment, total)),
@@ -154,35 +149,35 @@ fn judge_profile<'a>(
 }
 
 /// Returns whether a run can succeed without the samples of a resource, because another one shows its leaks too, or the spec says so.
-fn is_tolerable(gap: &Gap, quantity: &Quantity, runtime: Runtime, monitor: &PodLeaksMonitor) -> bool {
-    match (quantity, gap.cause) {
+fn is_tolerable(gap: &Gap, resource: &Resource, runtime: Runtime, monitor: &PodLeaksMonitor) -> bool {
+    match (resource, gap.cause) {
         // Each socket is a descriptor, and each goroutine has a stack in memory.
         (_, GapCause::Tolerated | GapCause::Unwanted | GapCause::OtherProcesses | GapCause::OnlyCounted)
-        | (Quantity::Sockets | Quantity::Goroutines, _) => true,
+        | (Resource::Sockets | Resource::Goroutines, _) => true,
         // The memory of a Go program follows its heap closely.
-        (Quantity::Heap, _) => runtime == Runtime::Go && monitor.pprof_port.is_none(),
+        (Resource::Heap, _) => runtime == Runtime::Go && monitor.pprof_port.is_none(),
         _ => false,
     }
 }
 
 /// Returns whether the growth of a resource can be garbage that the runtime hasn't collected yet.
-pub(super) fn is_garbage(Finding { inspection, profile, .. }: &Finding<'_>) -> bool {
-    profile.quantity == Quantity::Memory && inspection.runtime.collects_late() && !has_heap(inspection)
+pub(super) fn is_garbage(Finding { inspection, series, .. }: &Finding<'_>) -> bool {
+    series.resource == Resource::Memory && inspection.runtime.collects_late() && !has_heap(inspection)
 }
 
 fn has_heap(inspection: &Inspection) -> bool {
-    inspection.profile(&Quantity::Heap).is_some_and(|heap| !heap.total.series.is_empty())
+    inspection.series(&Resource::Heap).is_some_and(|heap| !heap.total.series.is_empty())
 }
 
 /// Returns the smallest growth after the warm-up that is a leak. Pools, compilers and allocators cause smaller ones.
-fn amount(inspection: &Inspection, quantity: &Quantity) -> f64 {
-    let has_whole_heap = inspection.profile(&Quantity::Heap).is_some_and(|heap| heap.gap.is_none());
-    match quantity {
-        Quantity::Memory if has_whole_heap => 24.0 * MEBIBYTE,
-        Quantity::Memory => 8.0 * MEBIBYTE,
-        Quantity::Processes => 20.0,
-        Quantity::Threads => 50.0,
-        _ if quantity.unit() == Unit::Bytes => 4.0 * MEBIBYTE,
+fn amount(inspection: &Inspection, resource: &Resource) -> f64 {
+    let has_whole_heap = inspection.series(&Resource::Heap).is_some_and(|heap| heap.gap.is_none());
+    match resource {
+        Resource::Memory if has_whole_heap => 24.0 * MEBIBYTE,
+        Resource::Memory => 8.0 * MEBIBYTE,
+        Resource::Processes => 20.0,
+        Resource::Threads => 50.0,
+        _ if resource.unit() == Unit::Bytes => 4.0 * MEBIBYTE,
         _ => 100.0,
     }
 }
@@ -198,14 +193,15 @@ fn judge_memory(finding: &Finding<'_>) -> Judgment {
 }
 
 /// Returns whether the heap or the memory has grown by a large part of the limit before the container was killed for lack of memory.
-fn is_cause_of_kill(inspection: &Inspection, profile: &Profile) -> bool {
-    let Some(memory) = inspection.profile(&Quantity::Memory).filter(|_| inspection.ran_out_of_memory) else {
+fn is_cause_of_kill(inspection: &Inspection, series: &ResourceSeries) -> bool {
+    if !inspection.ran_out_of_memory {
         return false;
-    };
+    }
+    let Some(memory) = inspection.series(&Resource::Memory) else { return false };
     let limit = memory.limit.unwrap_or(memory.total.last);
-    matches!(profile.quantity, Quantity::Heap | Quantity::Memory)
+    matches!(series.resource, Resource::Heap | Resource::Memory)
         && memory.total.last >= 0.6 * limit
-        && profile.total.last - profile.total.first >= 0.2 * limit
+        && series.total.last - series.total.first >= 0.2 * limit
 }
 
 /// Returns whether a resource was measured for less than most of the container's time.
@@ -215,24 +211,20 @@ fn lacks_samples(inspection: &Inspection, total: &Trend) -> bool {
 
 /// Returns the time for which a container was inspected.
 pub(super) fn hours(inspection: &Inspection) -> f64 {
-    inspection.profile(&Quantity::Memory).map_or(0.0, |memory| trend(&memory.total.series, f64::INFINITY, None).hours)
+    inspection.series(&Resource::Memory).map_or(0.0, |memory| trend(&memory.total.series, f64::INFINITY, None).hours)
 }
 
 /// Returns the site that has grown most. A site of the program explains more than the arrays that it keeps, although it is smaller.
-fn find_site<'a>(inspection: &Inspection, profile: &'a Profile, total: &Trend) -> Option<&'a Site> {
+fn find_site<'a>(inspection: &Inspection, series: &'a ResourceSeries, total: &Trend) -> Option<&'a Site> {
     let is_running = matches!(total.course, Course::Steady | Course::Unclear(_));
     let growth =
         |site: &Site| if is_running { late_rise(&site.track.series) } else { site.track.last - site.track.first };
-    let all = if is_running { total.rise } else { profile.total.last - profile.total.first };
+    let all = if is_running { total.rise } else { series.total.last - series.total.first };
     let largest = |is_candidate: &dyn Fn(&Site) -> bool| {
-        profile
-            .sites
-            .iter()
-            .filter(|site| is_candidate(site))
-            .max_by(|one, other| growth(one).total_cmp(&growth(other)))
+        series.sites.iter().filter(|site| is_candidate(site)).max_by(|one, other| growth(one).total_cmp(&growth(other)))
     };
     // An object of a few bytes can keep a large array.
-    let has_classes = inspection.runtime == Runtime::Jvm && profile.quantity == Quantity::Heap;
+    let has_classes = inspection.runtime == Runtime::Jvm && series.resource == Resource::Heap;
     let least = if has_classes && is_running { MIN_CLASS_GROWTH.min(all / 200.0) } else { all / 200.0 };
     let is_steady = |site: &Site| !is_running || trend(&site.track.series, least, None).course == Course::Steady;
     let own = |site: &Site| !site.is_generic && growth(site) >= least && (growth(site) >= all / 4.0 || is_steady(site));

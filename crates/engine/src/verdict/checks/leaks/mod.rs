@@ -19,9 +19,10 @@ use describe::{describe, describe_gap, first_limit, noun};
 use judge::{Finding, Judgment, hours};
 use per_request::growth_per_request;
 use soak_api::{
-    RunState,
+    MetricName, RunState,
     checkpoint::{
-        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, Outcome, Profile, Quantity,
+        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, Outcome, Resource,
+        ResourceSeries,
     },
     format,
     spec::criteria::Statistic,
@@ -50,11 +51,12 @@ pub(super) fn evaluate(
 
 /// Describes a measurement without which the check of a monitor can't succeed, and that time won't make possible.
 pub(crate) fn find_obstacle(monitor: &MonitorPlan, observation: &MonitorObservation) -> Option<String> {
-    let is_impossible = |profile: &Profile| profile.gap.as_ref().is_some_and(|gap| gap.cause == GapCause::Impossible);
+    let is_impossible =
+        |series: &ResourceSeries| series.gap.as_ref().is_some_and(|gap| gap.cause == GapCause::Impossible);
     let mut inspections = merge(&[], Some(observation));
-    inspections.retain(|inspection| inspection.profiles.iter().any(is_impossible));
+    inspections.retain(|inspection| inspection.all_series.iter().any(is_impossible));
     let findings = judge(&inspections, monitor);
-    findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.profile)).map(describe_gap)
+    findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.series)).map(describe_gap)
 }
 
 /// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and other bad ones.
@@ -93,7 +95,7 @@ fn judge<'a>(inspections: &[&'a Inspection], monitor: &MonitorPlan) -> Vec<Findi
 /// Returns the latest state of each inspection. After a restart of the operator, the observed one is behind until its log is read.
 fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservation>) -> Vec<&'a Inspection> {
     let progress = |inspection: &Inspection| {
-        (inspection.profiles.len(), inspection.profile(&Quantity::Memory).and_then(|it| it.total.series.end()))
+        (inspection.all_series.len(), inspection.series(&Resource::Memory).and_then(|it| it.total.series.end()))
     };
     let mut inspections: BTreeMap<&str, &Inspection> =
         stored.iter().map(|inspection| (&*inspection.id, inspection)).collect();
@@ -120,7 +122,7 @@ fn conclude(
     };
     let Some(worst) = find_worst(&findings) else {
         let evidence = Evidence {
-            metric: format!("monitors.{}", monitor.name),
+            metric: MetricName::monitor(&monitor.name).to_string(),
             leak: Some(Box::default()),
             samples: findings.iter().map(samples).max().unwrap_or(0),
             ..Evidence::default()
@@ -132,7 +134,7 @@ fn conclude(
         }
         return result(Outcome::Succeeded, describe_success(inspections, &findings, skipped), evidence);
     };
-    let mut leak = LeakEvidence { resource: Some(worst.profile.quantity.clone()), ..LeakEvidence::default() };
+    let mut leak = LeakEvidence { resource: Some(worst.series.resource.clone()), ..LeakEvidence::default() };
     let has_growth = worst.judgment >= Judgment::Undecided;
     if has_growth {
         leak.site = worst.site.map(|site| site.name.clone());
@@ -146,9 +148,9 @@ fn conclude(
     }
     let message = describe(worst, leak.per_request, &advice::advise(worst, leak.hours_to_decide, run));
     let evidence = Evidence {
-        metric: format!("monitors.{}.{}", monitor.name, worst.profile.quantity),
+        metric: MetricName::resource(&monitor.name, &worst.series.resource.to_string()).to_string(),
         statistic: Some(Statistic::GrowthPerHour),
-        unit: worst.profile.quantity.unit().symbol().into(),
+        unit: worst.series.resource.unit().symbol().into(),
         subject: Some(worst.inspection.pod.clone()),
         value: Some(worst.trend.per_hour).filter(|it| has_growth && it.is_finite()),
         samples: samples(worst),
@@ -161,34 +163,34 @@ fn conclude(
 
 /// Returns the finding that prevents a success. A young container does so only if no other one has enough samples of the resource.
 fn find_worst<'a, 'b>(findings: &'b [Finding<'a>]) -> Option<&'b Finding<'a>> {
-    let is_clean = |quantity: &Quantity| {
-        findings.iter().any(|it| it.judgment == Judgment::Clean && it.profile.quantity == *quantity)
+    let is_clean = |resource: &Resource| {
+        findings.iter().any(|it| it.judgment == Judgment::Clean && it.series.resource == *resource)
     };
-    let unjudged = findings.iter().filter(|it| it.judgment == Judgment::TooShort && !is_clean(&it.profile.quantity));
+    let unjudged = findings.iter().filter(|it| it.judgment == Judgment::TooShort && !is_clean(&it.series.resource));
     let needed = |it: &Finding<'_>| it.hours_to_decide().unwrap_or(0.0);
     let worst = findings.first().filter(|it| it.judgment > Judgment::Clean);
     worst.or_else(|| unjudged.max_by(|one, other| needed(one).total_cmp(&needed(other))))
 }
 
 fn samples(finding: &Finding<'_>) -> u64 {
-    finding.profile.total.series.total().map_or(0, |total| total.count.into())
+    finding.series.total.series.total().map_or(0, |total| total.count.into())
 }
 
 /// Says which resources were judged for how long, and what was left out.
 fn describe_success(inspections: &[&Inspection], findings: &[Finding<'_>], skipped: usize) -> String {
     let clean = findings.iter().filter(|it| it.judgment == Judgment::Clean);
-    let quantities: BTreeSet<&Quantity> = clean.map(|it| &it.profile.quantity).collect();
-    let names: Vec<String> = quantities.into_iter().map(noun).collect();
+    let resources: BTreeSet<&Resource> = clean.map(|it| &it.series.resource).collect();
+    let names: Vec<String> = resources.into_iter().map(noun).collect();
     let longest = inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
     let mut parts = vec![format!("no leak of {} within {}", names.join(", "), format::forecast(longest))];
     let gaps = inspections
         .iter()
-        .flat_map(|inspection| &inspection.profiles)
-        .filter_map(|it| Some((&it.quantity, it.gap.as_ref()?)));
+        .flat_map(|inspection| &inspection.all_series)
+        .filter_map(|it| Some((&it.resource, it.gap.as_ref()?)));
     let mut gaps: Vec<_> = gaps.collect::<BTreeMap<_, _>>().into_iter().collect();
     gaps.dedup_by_key(|(_, gap)| &gap.message);
     parts.extend(
-        gaps.into_iter().map(|(quantity, gap)| format!("samples of {} are missing: {}", noun(quantity), gap.message)),
+        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", noun(resource), gap.message)),
     );
     parts.extend((skipped > 0).then(|| format!("{skipped} more pods were not inspected")));
     parts.join("; ")

@@ -24,7 +24,7 @@ pub(super) fn growth_per_request(worst: &Finding<'_>, all: &[Finding<'_>], loads
     let period = last_share(worst, AFTER_WARM_UP)?;
     let middle = period.start.midpoint(period.end);
     let is_peer = |it: &&Finding<'_>| {
-        it.profile.quantity == worst.profile.quantity && last_share(it, 1.0).is_some_and(|time| time.contains(&middle))
+        it.series.resource == worst.series.resource && last_share(it, 1.0).is_some_and(|time| time.contains(&middle))
     };
     let peers: Vec<&Finding<'_>> = all.iter().filter(is_peer).collect();
     let pods = worst.inspection.usual_pods as usize;
@@ -37,7 +37,7 @@ pub(super) fn growth_per_request(worst: &Finding<'_>, all: &[Finding<'_>], loads
 
 /// Returns the last share of the time in which a resource was measured, in milliseconds since 1970.
 fn last_share(finding: &Finding<'_>, share: f64) -> Option<Range<i64>> {
-    let end = finding.profile.total.series.end()?;
+    let end = finding.series.total.series.end()?;
     Some(end - (share * finding.trend.hours * 3_600_000.0) as i64..end)
 }
 

@@ -15,21 +15,21 @@ fn track(minutes: u32, value: impl Fn(f64) -> f64) -> Track {
     track
 }
 
-fn profile(quantity: Quantity, total: Track) -> Profile {
-    Profile { quantity, total, limit: None, sites: Vec::new(), gap: None }
+fn series(resource: Resource, total: Track) -> ResourceSeries {
+    ResourceSeries { resource, total, limit: None, sites: Vec::new(), gap: None }
 }
 
 fn site(name: &str, is_generic: bool, track: Track) -> Site {
     Site { name: name.into(), stack: Vec::new(), is_generic, peer: None, track }
 }
 
-fn memory(minutes: u32, per_minute: f64, limit: Option<f64>) -> Profile {
+fn memory(minutes: u32, per_minute: f64, limit: Option<f64>) -> ResourceSeries {
     let total = track(minutes, |at| (40.0 + per_minute * at) * MIB);
-    Profile { limit: limit.map(|it| it * MIB), ..profile(Quantity::Memory, total) }
+    ResourceSeries { limit: limit.map(|it| it * MIB), ..series(Resource::Memory, total) }
 }
 
-fn inspection(pod: &str, runtime: Runtime, profiles: Vec<Profile>) -> Inspection {
-    Inspection { id: pod.into(), pod: pod.into(), image: "shop:1".into(), runtime, profiles, ..Inspection::default() }
+fn inspection(pod: &str, runtime: Runtime, all_series: Vec<ResourceSeries>) -> Inspection {
+    Inspection { id: pod.into(), pod: pod.into(), image: "shop:1".into(), runtime, all_series, ..Inspection::default() }
 }
 
 fn monitor(fields: &Value) -> MonitorPlan {
@@ -70,9 +70,9 @@ fn expect(inspections: &[Inspection], outcome: Outcome, part: &str) {
 fn sentence_names_resource_site_rate_and_limit() {
     let leaking = || track(5, |at| 6_000.0 * at);
     let sites = vec![site("main.auditTrail (audit.go:21)", false, leaking())];
-    let goroutines = Profile { sites, ..profile(Quantity::Goroutines, leaking()) };
-    let profiles = vec![goroutines, memory(5, 10.0, Some(550.0))];
-    let pod = |name| Inspection { usual_pods: 2, ..inspection(name, Runtime::Go, profiles.clone()) };
+    let goroutines = ResourceSeries { sites, ..series(Resource::Goroutines, leaking()) };
+    let all_series = vec![goroutines, memory(5, 10.0, Some(550.0))];
+    let pod = |name| Inspection { usual_pods: 2, ..inspection(name, Runtime::Go, all_series.clone()) };
     expect(&[pod("a")], Outcome::Failed, "goroutines per hour in main.auditTrail");
     let sentence = "pod a leaks 360\u{202f}000 goroutines per hour (1 per request) in main.auditTrail (audit.go:21), and reaches \
                     its memory limit of 550 MiB in 46 min";
@@ -81,7 +81,7 @@ fn sentence_names_resource_site_rate_and_limit() {
 
 #[test]
 fn rate_and_time_to_limit_agree() {
-    let heap = profile(Quantity::Heap, track(5, |at| 10.0 * at * MIB));
+    let heap = series(Resource::Heap, track(5, |at| 10.0 * at * MIB));
     let pod = |limit| [inspection("a", Runtime::Go, vec![heap.clone(), memory(5, 4.0, Some(limit))])];
     expect(&pod(360.0), Outcome::Failed, "600 MiB of heap per hour, and reaches its memory limit of 360 MiB in 30 min");
     assert!(conclude_after(5.0, &json!({}), &pod(64_000.0)).message.ends_with("of heap per hour"));
@@ -92,7 +92,7 @@ fn class_of_program_is_named_instead_of_its_arrays() {
     let bytes = |size: f64| track(5, |at| MIB + 12_000.0 * size * at);
     let warming = site("shop.Config", false, track(5, |at| if at < 3.0 { 0.0 } else { MIB }));
     let sites = vec![site("byte[]", true, bytes(1_040.0)), warming, site("shop.Receipt", false, bytes(1.0))];
-    let heap = Profile { sites, ..profile(Quantity::Heap, bytes(1_056.0)) };
+    let heap = ResourceSeries { sites, ..series(Resource::Heap, bytes(1_056.0)) };
     expect(&[inspection("a", Runtime::Jvm, vec![heap, memory(5, 0.0, None)])], Outcome::Failed, "class shop.Receipt");
 }
 
@@ -112,14 +112,14 @@ fn memory_of_runtime_that_collects_late_needs_measured_heap() {
             expect(&[inspection("a", runtime, vec![memory])], Outcome::Inconclusive, "hasn't collected yet");
         }
     }
-    let heap = profile(Quantity::Heap, track(75, |_| MIB));
+    let heap = series(Resource::Heap, track(75, |_| MIB));
     let native_leak = inspection("a", Runtime::Jvm, vec![heap, memory(75, 12.0, None)]);
     expect(&[native_leak], Outcome::Failed, "leaks 720 MiB of memory per hour");
 }
 
 #[test]
 fn advice_is_shortest_change_that_decides() {
-    let young_heap = profile(Quantity::Heap, track(1, |at| at * MIB));
+    let young_heap = series(Resource::Heap, track(1, |at| at * MIB));
     let jvm = [inspection("a", Runtime::Jvm, vec![young_heap, memory(2, 40.0, None)])];
     expect(&jvm, Outcome::Inconclusive, "a run with a duration of 3 min");
     let replaced = [inspection("a", Runtime::Other, vec![memory(1, 0.0, None)])];
@@ -132,12 +132,14 @@ fn advice_is_shortest_change_that_decides() {
 
 #[test]
 fn container_at_its_limit_does_not_succeed() {
-    let full =
-        |quantity, limit: f64| Profile { limit: Some(limit), ..profile(quantity, track(5, |at| limit * at.min(1.0))) };
-    let files = inspection("a", Runtime::Other, vec![full(Quantity::Descriptors, 1_024.0), memory(5, 0.0, None)]);
+    let full = |resource, limit: f64| ResourceSeries {
+        limit: Some(limit),
+        ..series(resource, track(5, |at| limit * at.min(1.0)))
+    };
+    let files = inspection("a", Runtime::Other, vec![full(Resource::Descriptors, 1_024.0), memory(5, 0.0, None)]);
     expect(&[files], Outcome::Failed, "has reached its limit of 1024 file descriptors");
     expect(
-        &[inspection("a", Runtime::Other, vec![full(Quantity::Memory, 64.0 * MIB)])],
+        &[inspection("a", Runtime::Other, vec![full(Resource::Memory, 64.0 * MIB)])],
         Outcome::Inconclusive,
         "raise the limit",
     );
@@ -157,7 +159,7 @@ fn kill_for_lack_of_memory_fails_only_after_growth() {
 #[test]
 fn new_pod_may_grow_to_level_of_older_one() {
     let pod = |name, minutes, full: f64| {
-        let heap = profile(Quantity::Heap, track(minutes, |at| (20.0 * at).min(full) * MIB));
+        let heap = series(Resource::Heap, track(minutes, |at| (20.0 * at).min(full) * MIB));
         inspection(name, Runtime::Go, vec![heap, memory(minutes, 0.0, None)])
     };
     expect(&[pod("old", 60, 100.0), pod("new", 4, 100.0)], Outcome::Succeeded, "no leak of heap, memory");
@@ -174,7 +176,7 @@ fn missing_samples_prevent_success_unless_they_are_ignored() {
         [inspection(
             "a",
             Runtime::Jvm,
-            vec![Profile { gap, ..profile(Quantity::Heap, Track::new(1)) }, memory(5, 0.0, None)],
+            vec![ResourceSeries { gap, ..series(Resource::Heap, Track::new(1)) }, memory(5, 0.0, None)],
         )]
     };
     expect(&pod(false), Outcome::Inconclusive, "failed to measure the heap of pod a: /tmp is read-only");

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::ephemeral::target::Process;
 use recognition::{is_launcher, recognize};
-use soak_api::checkpoint::{GapCause, Quantity, Runtime};
+use soak_api::checkpoint::{GapCause, Resource, Runtime};
 
 /// Age until which a process may still install its signal handlers, start its own profiler, or become another program.
 const START_TIME: Duration = Duration::from_secs(10);
@@ -155,22 +155,22 @@ impl Program {
         let Some(process) = self.process(processes) else { return Duration::ZERO };
         let Some(client) = &mut self.client else { return Duration::ZERO };
         if let Err(Obstacle { cause, message }) = client.connect(process, config).await {
-            trackers.set_gap(Quantity::Heap, cause, &message);
+            trackers.set_gap(Resource::Heap, cause, &message);
             return Duration::ZERO;
         }
         // All requests count, also failed ones. A runtime can start to respond before it collects.
         let started_at = Utc::now().trunc_subsecs(3);
         let started = Instant::now();
         if let (Client::Pprof(pprof), Runtime::Go) = (&client, self.runtime) {
-            trackers.add_result(Quantity::Goroutines, pprof.goroutines(&config.ignore).await);
+            trackers.add_result(Resource::Goroutines, pprof.goroutines(&config.ignore).await);
         }
         let heap = client.heap(process, config).await;
         let elapsed = started.elapsed();
         if let Ok(Heap { limit, .. }) = heap {
-            trackers.get(Quantity::Heap).limit = limit;
+            trackers.get(Resource::Heap).limit = limit;
             note_similar_processes(trackers, process, processes);
         }
-        trackers.add_result(Quantity::Heap, heap.map(|heap| heap.snapshot));
+        trackers.add_result(Resource::Heap, heap.map(|heap| heap.snapshot));
         if config.collections == Collections::Allowed {
             print(Line::Collection {
                 at: started_at,
@@ -201,7 +201,7 @@ fn note_similar_processes(trackers: &mut Trackers, profiled: &Process, all: &[Pr
     let count = all.iter().filter(is_similar).count();
     if count > 1 {
         let message = format!("only 1 of {count} processes is profiled");
-        trackers.set_gap(Quantity::Heap, GapCause::OtherProcesses, &message);
+        trackers.set_gap(Resource::Heap, GapCause::OtherProcesses, &message);
     }
 }
 

@@ -1,0 +1,116 @@
+//! Tables that the page and the Markdown file share.
+
+use serde::Serialize;
+
+use crate::report::{
+    document::{FaultSummary, Report},
+    sentences::format::{self, NONE, count, duration, latency, share},
+};
+use soak_api::records::{FaultCounts, Figures, LoadRecord, RequestsRecord};
+
+/// Table without empty columns.
+#[derive(Serialize)]
+pub(super) struct Table {
+    pub(super) columns: Vec<&'static str>,
+    pub(super) rows: Vec<Row>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Row {
+    pub(super) name: String,
+    pub(super) cells: Vec<String>,
+}
+
+impl Table {
+    /// Creates a table from rows with their names.
+    pub(super) fn new<const N: usize>(
+        columns: [&'static str; N],
+        rows: impl Iterator<Item = (String, [String; N])>,
+    ) -> Self {
+        let rows: Vec<_> = rows.collect();
+        let has_value = |column: &usize| rows.iter().any(|(_, cells)| !["", NONE].contains(&cells[*column].as_str()));
+        let kept: Vec<usize> = (0..N).filter(has_value).collect();
+        let row = |(name, mut cells): (String, [String; N])| Row {
+            name,
+            cells: kept.iter().map(|column| std::mem::take(&mut cells[*column])).collect(),
+        };
+        Self {
+            columns: kept.iter().map(|column| columns[*column]).collect(),
+            rows: rows.into_iter().map(row).collect(),
+        }
+    }
+}
+
+/// Returns a row for each fault, with the worst of its effects on a load.
+pub(super) fn fault_table(report: &Report) -> Table {
+    let or_none = |text: Option<String>| text.unwrap_or_else(|| NONE.to_owned());
+    let share = |part: u32, all: u32| or_none((all > 0).then(|| format!("{} of {}", count(part), count(all))));
+    let row = |fault: &FaultSummary| {
+        let FaultCounts { phase, step, cycles, failed_cycles, failed_requests } = &fault.counts;
+        let effects = report
+            .loads
+            .iter()
+            .flat_map(|load| &load.faults)
+            .filter(|it| (&it.worst.phase, &it.worst.step) == (phase, step));
+        let worst = effects.max_by_key(|it| it.failed_requests);
+        let recovery =
+            |seconds: Option<f64>| if fault.lacks_recovery { NONE.to_owned() } else { or_none(seconds.map(duration)) };
+        let cells =
+            [
+                share(*failed_cycles, *cycles),
+                share(fault.other_failed_cycles, fault.other_cycles),
+                recovery(fault.median_recovery_seconds),
+                recovery(fault.median_after_revert_seconds),
+                recovery(fault.max_recovery_seconds),
+                or_none((!report.loads.is_empty()).then(|| count(*failed_requests))),
+                or_none(worst.filter(|it| it.failed_requests > 0).map(|it| duration(it.longest_failing_seconds))),
+                or_none(worst.map(|it| {
+                    [&it.worst.before, &it.worst.during].map(|it| format::latency(it.p99_seconds)).join(" → ")
+                })),
+            ];
+        (format!("{phase}/{step}"), cells)
+    };
+    let columns = [
+        "failed cycles with it",
+        "failed cycles without it",
+        "median recovery",
+        "of that, after the revert",
+        "longest recovery",
+        "failed requests",
+        "failing for up to",
+        "P99 before → during",
+    ];
+    Table::new(columns, report.faults.iter().map(row))
+}
+
+/// Returns a row for all requests of a load, and for each name if there are several.
+pub(super) fn load_table(load: &LoadRecord) -> Table {
+    let cells = |RequestsRecord { figures, causes, .. }: &RequestsRecord| {
+        let Figures { requests, failures, p50_seconds, p95_seconds, p99_seconds, max_seconds } = *figures;
+        let failed = figures
+            .failure_rate()
+            .filter(|_| failures > 0)
+            .map_or_else(|| "0".into(), |it| format!("{failures} ({})", share(it)));
+        let causes: Vec<String> = causes
+            .iter()
+            .take(13)
+            .map(|(cause, count)| {
+                format!("{count} {}", soak_api::text::cut_chars(&soak_analysis::load::cause::describe(cause), 40))
+            })
+            .collect();
+        let [p50, p95, p99, max] = [p50_seconds, p95_seconds, p99_seconds, max_seconds].map(latency);
+        [
+            requests.to_string(),
+            format::number(figures.rate(load.seconds).unwrap_or(0.0)),
+            failed,
+            p50,
+            p95,
+            p99,
+            max,
+            causes.join(", "),
+        ]
+    };
+    let named = load.by_name.iter().filter(|_| load.by_name.len() > 1).map(|(name, it)| (name.as_str(), cells(it)));
+    let rows = std::iter::once(("all", cells(&load.total))).chain(named).map(|(name, cells)| (name.to_owned(), cells));
+    Table::new(["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"], rows)
+}

@@ -1,0 +1,191 @@
+//! Failed checks and groups of failures in the order of their importance, each as one sentence with its counts.
+
+use super::{
+    collections, failed_checks, failed_sections,
+    format::{count, counted},
+};
+use crate::report::{
+    analyze::failures,
+    document::{FailureGroup, Report},
+    records::RunRecords,
+};
+use soak_api::{
+    Reason,
+    checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
+    records::{CycleRecord, HistoryEntry, NO_WORK, Verdict, only_watches},
+    spec::criteria::Statistic,
+    text,
+};
+
+/// Maximum number of groups of failures that are described.
+pub(crate) const MAX_GROUPS: usize = 40;
+
+/// Failed check, or group of failures.
+pub(crate) struct Problem<'a> {
+    pub(crate) sentence: String,
+    pub(crate) subject: Subject<'a>,
+}
+
+pub(crate) enum Subject<'a> {
+    Check(&'a CheckResult),
+    /// A group with its stored sections, oldest first.
+    Group(&'a FailureGroup, Vec<&'a CycleRecord>),
+    /// A kind of section of which only the summary knows the failure.
+    Unstored(SectionKind),
+}
+
+impl Subject<'_> {
+    /// Returns the place among the problems of a run. Causes come before their usual symptoms.
+    fn rank(&self, verdict: &Verdict) -> u8 {
+        let section = match self {
+            Self::Check(check) => return if is_leak(&check.evidence) { 1 } else { 3 },
+            Self::Group(group, _) => group.section,
+            Self::Unstored(section) => *section,
+        };
+        match section {
+            SectionKind::Setup => 0,
+            SectionKind::Cleanup if verdict.reason == Reason::CleanupFailed => 0,
+            // The criteria can tolerate failed cycles.
+            SectionKind::Cycle if !matches!(verdict.cause, Cause::Check { .. }) => 2,
+            SectionKind::Cycle | SectionKind::Cleanup => 4,
+        }
+    }
+}
+
+/// Returns the problems of a run. Causes come before their usual symptoms: a leak, then failed sections, then other checks.
+pub(crate) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Problem<'a>> {
+    let checks = report.checks.iter().filter(|check| check.status.outcome == Outcome::Failed);
+    let checks = checks.map(|check| Problem {
+        sentence: with_clause(
+            &failed_checks::describe(report, run, check),
+            collections::explain_check(run, &check.evidence),
+        ),
+        subject: Subject::Check(check),
+    });
+    let groups = report.failures.iter().take(MAX_GROUPS).map(|group| {
+        let sections = failures::sections_of(run, group);
+        Problem {
+            sentence: with_clause(
+                &failed_sections::describe_group(report, run, group, &sections),
+                collections::explain_sections(&sections),
+            ),
+            subject: Subject::Group(group, sections),
+        }
+    });
+    let mut all: Vec<Problem<'_>> = checks.chain(groups).collect();
+    if run.sections().next().is_none() {
+        all.extend([SectionKind::Setup, SectionKind::Cycle, SectionKind::Cleanup].into_iter().filter_map(|section| {
+            let description = failed_sections::describe_summarized(report, run, section)?;
+            Some(Problem { sentence: sentence(&description), subject: Subject::Unstored(section) })
+        }));
+    }
+    all.sort_by_key(|problem| problem.subject.rank(&report.verdict));
+    all
+}
+
+/// Returns the sentence that explains the verdict.
+pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
+    const EXPLAINED: [Reason; 6] = [
+        Reason::CriteriaNotMet,
+        Reason::FailurePolicyExceeded,
+        Reason::AlertFiring,
+        Reason::SetupFailed,
+        Reason::CleanupFailed,
+        Reason::InfrastructureError,
+    ];
+    let verdict = &report.verdict;
+    let is_explained = EXPLAINED.contains(&verdict.reason)
+        && (verdict.reason != Reason::InfrastructureError || report.cycles.succeeded == 0);
+    let explanation = match verdict.phase {
+        RunPhase::Succeeded if report.cycles.completed > 0 => sentence(&describe_success(report)),
+        RunPhase::Failed if is_explained => problems(report, run)
+            .into_iter()
+            .next()
+            .map_or_else(|| sentence(&verdict.message), |problem| problem.sentence),
+        RunPhase::Inconclusive
+            if verdict.cause != Cause::Signal
+                && let Some(check) = only_open_leak(report) =>
+        {
+            sentence(&check.status.message)
+        }
+        _ => return sentence(&verdict.message),
+    };
+    if report.loads.is_empty() && tests_no_work(run) {
+        return extend(&explanation, NO_WORK);
+    }
+    explanation
+}
+
+/// Returns the first sentence for an entry of a history. It has less data than the records, so the sentence can be shorter.
+pub(crate) fn entry_sentence(entry: &HistoryEntry) -> String {
+    let report = Report {
+        verdict: entry.verdict.clone(),
+        cycles: entry.cycles.clone(),
+        checks: entry.checks.clone(),
+        ..Report::default()
+    };
+    first_sentence(&report, &RunRecords { summary: Some(entry.to_summary()), ..RunRecords::default() })
+}
+
+/// Adds a clause to a sentence.
+pub(crate) fn extend(start: &str, clause: &str) -> String {
+    sentence(&format!("{}; {clause}", start.trim_end_matches('.')))
+}
+
+pub(crate) fn with_clause(start: &str, clause: Option<String>) -> String {
+    clause.map_or_else(|| sentence(start), |clause| extend(start, &clause))
+}
+
+fn tests_no_work(run: &RunRecords) -> bool {
+    let phases = run.cycles.first().into_iter().flat_map(|cycle| &cycle.phases);
+    let steps: Vec<&str> = phases.flat_map(|it| &it.steps).map(|it| it.kind.as_deref().unwrap_or_default()).collect();
+    let monitors: Vec<_> = run.summary.iter().flat_map(|it| &it.monitors).map(|it| it.kind).collect();
+    only_watches(&steps, &monitors)
+}
+
+/// Returns the check of a `podLeaks` monitor if it couldn't decide, while all cycles and other checks have succeeded.
+fn only_open_leak(report: &Report) -> Option<&CheckResult> {
+    let mut open = report.checks.iter().filter(|check| check.status.outcome != Outcome::Succeeded);
+    let are_cycles_good = report.cycles.succeeded == report.cycles.completed;
+    open.next()
+        .filter(|check| check.evidence.leak.is_some() && are_cycles_good && open.all(|it| it.evidence.leak.is_some()))
+}
+
+/// Returns a text on one line, with a capital letter and a period.
+pub(crate) fn sentence(text: &str) -> String {
+    let mut text = text::without_colors(text)
+        .split(['\n', '\r'])
+        .collect::<Vec<_>>()
+        .join(" ")
+        .trim_end_matches([' ', '.'])
+        .to_owned();
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text + "."
+}
+
+fn describe_success(report: &Report) -> String {
+    let (succeeded, all) = (report.cycles.succeeded, report.cycles.completed);
+    let mut text = format!("{} of {}", count(succeeded), counted(all.into(), "cycle"));
+    if !report.checks.is_empty() {
+        text = format!("{text} and {}", counted(report.checks.len() as u64, "check"));
+    }
+    let figures = report.loads.iter().map(|load| &load.results.total.figures);
+    let (requests, failures) =
+        figures.fold((0_u64, 0_u64), |sum, it| (sum.0.saturating_add(it.requests), sum.1.saturating_add(it.failures)));
+    let faults: u64 = report.faults.iter().map(|fault| u64::from(fault.counts.cycles)).sum();
+    let faults = if faults == 0 { String::new() } else { format!(", with {}", counted(faults, "injected fault")) };
+    let requests = if requests == 0 {
+        String::new()
+    } else {
+        format!("; {} of {} failed", count(failures), counted(requests, "request"))
+    };
+    format!("{text} succeeded{faults}{requests}")
+}
+
+fn is_leak(evidence: &Evidence) -> bool {
+    evidence.statistic == Some(Statistic::GrowthPerHour)
+        && evidence.metric_name().is_of_monitor()
+        && (evidence.leak.is_some() || failed_checks::exceeded(evidence).is_some())
+}

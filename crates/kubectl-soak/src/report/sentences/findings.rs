@@ -1,0 +1,120 @@
+//! Key findings of a report, one sentence each.
+
+use std::collections::BTreeMap;
+
+use super::{
+    cause,
+    comparison::{self, has_changed},
+    drifts, format, load_periods, load_results, verdict,
+};
+use crate::report::{
+    document::{BaselineReport, ChangeVerdict, MonitorReport, Report, has_succeeded},
+    records::RunRecords,
+};
+use soak_api::{MetricName, checkpoint::OutputValue, spec::criteria::Statistic, status::injection::FaultFigures};
+
+/// Maximum number of findings of each kind.
+const MAX_FINDINGS: usize = 5;
+
+/// Returns what the first sentence doesn't say: further problems, leaks, warnings, changes, other drifts and correlations.
+pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
+    let problems = cause::problems(report, run).into_iter().map(|problem| problem.sentence);
+    let first = cause::first_sentence(report, run);
+    let mut found: Vec<String> = problems.filter(|sentence| *sentence != first).take(MAX_FINDINGS).collect();
+    // The sentence of a failed check has its own figure for the growth.
+    let drifts = find_drifts(report).filter(|(metric, _)| !report.has_failed(*metric, Statistic::GrowthPerHour));
+    let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.is_of_monitor());
+    let sentences = |all: Vec<(_, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
+    found.extend(sentences(leaks).chain(verdict::missing_faults(report).take(MAX_FINDINGS)));
+    found.extend(kills(run).take(MAX_FINDINGS));
+    found.extend(load_periods::findings(report, run).into_iter().take(MAX_FINDINGS));
+    found.extend(load_results::findings(report).into_iter().take(MAX_FINDINGS));
+    found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
+        format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
+    }));
+    if report.cycles_with_outage > 0 {
+        found.push(format!(
+            "The operator was down or its requests failed in {} of {} stored cycles. Statistics ignore the affected durations.",
+            report.cycles_with_outage, report.stored
+        ));
+    }
+    found.extend(report.baseline.iter().flat_map(|baseline| changes(report, baseline)));
+    // In a run with faults, the counts with and without them say more.
+    let steps = report.steps.iter().filter(|step| step.intermittent && report.faults.is_empty());
+    found.extend(steps.take(3).map(|it| {
+        format!("Step {}/{} fails intermittently: in {} of {} stored cycles.", it.phase, it.step, it.failed, it.ended)
+    }));
+    found.extend(sentences(drifts));
+    found.extend(report.correlations.iter().filter(|it| it.on != "injection").take(3).map(|it| {
+        format!(
+            "Failures correlate with the {}: {} of {} with {}, {} of {} without.",
+            it.on, it.failed, it.trials, it.group, it.other_failed, it.other_trials
+        )
+    }));
+    found
+}
+
+/// Says for each fault which processes the kernel has killed for lack of memory.
+fn kills(run: &RunRecords) -> impl Iterator<Item = String> {
+    let mut by_step = BTreeMap::<&str, [f64; 2]>::new();
+    for step in
+        run.sections().flat_map(|it| &it.phases).flat_map(|phase| &phase.steps).filter(|step| step.fault().is_some())
+    {
+        let count = |name| step.outputs.get(name).and_then(OutputValue::as_number).unwrap_or(0.0);
+        let [target, stressor] = by_step.entry(&step.name).or_default();
+        (*target, *stressor) =
+            (*target + count(FaultFigures::TARGET_KILLS), *stressor + count(FaultFigures::STRESSOR_KILLS));
+    }
+    by_step.into_iter().filter(|(_, counts)| counts.iter().any(|count| *count > 0.0)).map(|(step, counts)| {
+        let [target, stressor] = counts.map(format::number);
+        format!("During the fault {step}, the kernel killed processes for lack of memory: {target} of the target, and {stressor} of the stressor.")
+    })
+}
+
+/// Returns the metric and the sentence of each drift that no check has reported.
+fn find_drifts(report: &Report) -> impl Iterator<Item = (MetricName<'_>, String)> {
+    let usage = report.usage.iter().map(|it| (MetricName::resource(&it.monitor, &it.resource), drifts::growth(it)));
+    let metrics = report.shown_metrics().map(|it| {
+        let sentence = drifts::describe_drift(&it.drift, &it.unit).map(|drift| format!("{} {drift}", it.name));
+        (MetricName::parse(&it.name), sentence)
+    });
+    let monitors = report.monitors.iter().map(|MonitorReport { monitor, series, unit, drift }| {
+        let metric = MetricName::monitor(monitor);
+        let series = if series.is_empty() { String::new() } else { format!(" ({series})") };
+        (metric, drifts::describe_drift(drift, unit).map(|drift| format!("{metric}{series} {drift}")))
+    });
+    let found = usage.chain(metrics).chain(monitors).filter_map(|(metric, text)| Some((metric, text?)));
+    found.filter_map(|(metric, text)| {
+        if !report.allows(metric, Statistic::GrowthPerHour) {
+            return Some((metric, text + "."));
+        }
+        // A success must not hide a resource that rises.
+        (has_succeeded(report) && metric.is_of_monitor()).then(|| (metric, text + "; its check allows that."))
+    })
+}
+
+/// Describes the changed metrics. Without such a metric, says how many could be judged.
+fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
+    let has_change_check = report.checks.iter().any(|it| it.evidence.statistic == Some(Statistic::Change));
+    if baseline.metrics.iter().any(has_changed) || has_change_check {
+        let rows =
+            baseline.metrics.iter().filter(|row| !report.allows(MetricName::parse(&row.name), Statistic::Change));
+        return rows
+            .filter_map(|row| comparison::describe_change(row, &baseline.run.name))
+            .take(MAX_FINDINGS)
+            .collect();
+    }
+    let parts = [
+        (ChangeVerdict::Same, "changed by less than 5 %"),
+        (ChangeVerdict::Unclear, "could not be judged"),
+        (ChangeVerdict::InsufficientData, "had too few values"),
+    ];
+    let parts = parts.into_iter().filter_map(|(verdict, what)| {
+        let count = baseline.metrics.iter().filter(|row| row.verdict == verdict).count();
+        (count > 0).then(|| format!("{count} {what}"))
+    });
+    let parts = Some(parts.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty());
+    let parts = parts.map(|it| format!(": {it}")).unwrap_or_default();
+    let outliers = baseline.metrics.iter().filter_map(comparison::describe_outlier).take(MAX_FINDINGS);
+    [format!("No metric is proven to differ from {}{parts}.", baseline.run.name)].into_iter().chain(outliers).collect()
+}

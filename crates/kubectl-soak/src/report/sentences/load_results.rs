@@ -1,0 +1,46 @@
+//! Sentences about the load that was not sent, and about the faults that users have felt.
+
+use super::format::{self, share};
+use crate::report::document::{FaultReport, LoadReport, Report};
+use soak_api::{MetricName, RequestFigure, spec::criteria::Statistic};
+
+/// Returns sentences about the load that was not sent, and about the faults that users have felt.
+pub(crate) fn findings(report: &Report) -> Vec<String> {
+    let mut found = Vec::new();
+    for LoadReport { results, faults, .. } in &report.loads {
+        let name = &results.name;
+        let problems = [
+            (results.lost_workers, "lost workers"),
+            (results.dropped, "dropped requests"),
+            (results.late, "late requests"),
+        ];
+        let problems: Vec<String> =
+            problems.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{what}: {count}")).collect();
+        if !problems.is_empty() {
+            found.push(format!(
+                "The workers sent {} of the load {name} ({}).",
+                share(results.share),
+                problems.join(", ")
+            ));
+        }
+        if results.resent > 0 {
+            found.push(format!("The load {name} sent {} requests again that the server had not read.", results.resent));
+        }
+        // Without all records, only the table of faults has complete counts. A failed check has its own.
+        let needs_counts = report.stored as u64 >= report.cycles.completed.into()
+            && !report.has_failed(MetricName::load(name, RequestFigure::Outcomes), Statistic::FailureRate);
+        let is_felt = |fault: &&FaultReport| needs_counts && fault.failed_requests > 0;
+        found.extend(faults.iter().filter(is_felt).take(3).map(|fault| {
+            let seconds = Some(fault.longest_failing_seconds).filter(|seconds| *seconds > 0.0);
+            format!(
+                "The fault {} made {} of the load {name} fail, in {} of {} injections{}.",
+                fault.worst.step,
+                format::counted(fault.failed_requests, "request"),
+                fault.injections_with_failures,
+                fault.injections,
+                seconds.map(|it| format!(" and for up to {}", format::duration(it))).unwrap_or_default()
+            )
+        }));
+    }
+    found
+}
