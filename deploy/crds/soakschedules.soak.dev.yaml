@@ -246,7 +246,7 @@ spec:
                     maxItems: 1000
                     type: array
                   expiredRuns:
-                    description: UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns` until a user deletes all other successful runs.
+                    description: UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns` until a user deletes all runs.
                     items:
                       type: string
                     maxItems: 40

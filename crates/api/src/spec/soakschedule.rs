@@ -205,8 +205,7 @@ pub struct HistoryIndex {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_EXISTING_RUNS))]
     pub existing_runs: Vec<String>,
-    /// UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns` until a user deletes all other
-    /// successful runs.
+    /// UIDs of the latest successful runs that the history limit has deleted. They remain in `baseline.lastRuns` until a user deletes all runs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_EXPIRED_RUNS))]
     pub expired_runs: Vec<String>,

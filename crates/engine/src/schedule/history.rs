@@ -1,6 +1,6 @@
 //! History of a schedule. An entry counts once the status lists its ConfigMap, so a crash neither loses nor doubles it.
 
-use super::{History, RunObservation, ScheduleEffect, ScheduleMachine, runs::sort_key};
+use super::{RunObservation, ScheduleEffect, ScheduleMachine, runs::sort_key};
 use soak_api::{
     ConditionStatus, SoakSchedule,
     names::condition_type,
@@ -41,11 +41,11 @@ impl ScheduleMachine<'_> {
             history.pages.push(page.clone());
             history.existing_runs.push(HistoryIndex::key(&run.uid, run.attempt));
         }
-        // The limit keeps the newest successful runs, so only a user removes the last of them.
+        // The limit keeps the newest successful runs, so only a user removes all finished runs.
         let remaining: Vec<&RunObservation> = self.observation.runs.iter().filter(|run| !run.deleting).collect();
-        let has_successful_run = remaining.iter().any(|run| run.phase.is_final() && run.history == History::Successful);
+        let has_finished_run = remaining.iter().any(|run| run.phase.is_final());
         let uids: Vec<&str> = remaining.iter().map(|run| &*run.uid).collect();
-        if self.schedule.spec.successful_runs_history_limit > 0 && !has_successful_run && history.has_lost_run(&uids) {
+        if self.schedule.spec.successful_runs_history_limit > 0 && !has_finished_run && history.has_lost_run(&uids) {
             history.expired_runs.clear();
         }
         let limit = self.schedule.spec.remembered_runs;

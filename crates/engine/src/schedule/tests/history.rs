@@ -67,6 +67,9 @@ fn deletion_of_all_runs_starts_new_baseline_but_failed_nights_do_not() {
         world.reconcile();
     }
     assert_eq!(world.status().history.expired_runs, ["uid-n0", "uid-n1"]);
+    world.observation.runs.retain(|run| run.history == History::Failed);
+    world.reconcile();
+    assert_eq!(world.status().history.expired_runs, ["uid-n0", "uid-n1"]);
     world.observation.runs.clear();
     world.reconcile();
     assert_eq!((world.status().history.expired_runs.len(), world.remembered()), (0, names(0..20)));
