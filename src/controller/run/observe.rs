@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use chrono::{DateTime, Utc};
 
 use super::{
-    cache::{RunCache, UNKNOWN_GRACE_PERIOD, ValidationKey},
+    cache::{RunCache, StepCache, UNKNOWN_GRACE_PERIOD, ValidationKey},
     monitors,
     prepare::plans::PlanResult,
 };
@@ -44,11 +44,13 @@ pub fn observe(ctx: &RunContext, plan: &PlanResult, run: &SoakRun, cache: &RunCa
     let tracked_objects: Vec<String> = status.tracked_objects.iter().map(soak_plan::object_key).collect();
     cache.retain(status.attempt, &active_steps, &tracked_objects, &status.records.pending_upload);
     let cached = cache.observations(&ValidationKey { attempt: soak_engine::run_attempt(run), digest });
+    // Tasks finish at any time. Their results are read before any watch, so that no watch is older than the write of a finished step.
+    let active_steps: Vec<_> = active_steps.into_iter().map(|key| (cache.step(&key), key)).collect();
     // The monitors must receive new credentials before the steps are observed.
     let monitors = monitors::observe(ctx, plan, run, &status, (cache, &clusters));
     // A watch can catch up at any time, so this check must precede the observation of the steps.
-    let is_outdated = |key: &&StepKey| cache.step(key).handle.is_some_and(|handle| handle.is_outdated());
-    let outdated_steps = active_steps.iter().filter(is_outdated).cloned().collect();
+    let outdated = active_steps.iter().filter(|(step, _)| step.handle.as_ref().is_some_and(|it| it.is_outdated()));
+    let outdated_steps = outdated.map(|(_, key)| key.clone()).collect();
     let steps = match plan {
         Ok(plan) if !active_steps.is_empty() => {
             observe_steps(ctx, plan, run, &status, (cache, &clusters), active_steps)
@@ -121,15 +123,14 @@ fn observe_steps(
     run: &SoakRun,
     status: &RunState,
     (cache, clusters): (&RunCache, &RunClusters),
-    active_steps: Vec<StepKey>,
+    active_steps: Vec<(StepCache, StepKey)>,
 ) -> BTreeMap<StepKey, StepObservation> {
     let identity = run_identity(run);
     let scope = soak_plan::scope(plan, run, status);
     // The redactor was loaded before the step started.
     let redactor = cache.redactor(Duration::MAX).unwrap_or_default();
     let mut observations = BTreeMap::new();
-    for key in active_steps {
-        let cached = cache.step(&key);
+    for (cached, key) in active_steps {
         let observed = match (cached.final_observation, cached.handle) {
             (Some(observation), _) => observation,
             (None, Some(handle)) if !handle.is_alive() => {
