@@ -56,6 +56,8 @@ async fn log_monitor_follows_restarted_and_replaced_pods() {
     let steps = json!([
         {"name": "create", "when": "cycle.number == 1", "apply": {"manifest": shop, "deleteAfter": "Run"}},
         {"name": "ready", "wait": ready},
+        // A step that reads the monitor waits until it has the log, which disappears with the pod.
+        {"name": "followed", "assert": {"conditions": [{"expression": "monitors.logs.samples >= 0"}]}},
         {"name": "kill", "when": "cycle.number == 1", "inject": kill},
     ]);
     let logs = json!({"selector": selector, "patterns": ["^panic", "DATA RACE"], "ignore": ["recovered"], "policy": "FailCycle"});

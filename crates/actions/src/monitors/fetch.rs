@@ -266,7 +266,7 @@ impl Fetcher {
             Some(logs) => logs,
             none => none.insert(LogWatch::new(it, &self.ctx.namespace, self.observed_until)?),
         };
-        logs.follow(&api, &pods, it.container.as_deref()).await?;
+        logs.follow(&api, &pods, it.container.as_deref(), self.request_timeout).await?;
         Ok(Some(with_cluster(&cluster_name, logs.subjects(&pods)?)))
     }
 

@@ -35,7 +35,9 @@ const STREAM_BYTES: usize = 128 << 10;
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Time for which the log of a deleted pod is still read.
 const LAST_LINES_TIME: Duration = Duration::from_secs(5);
-/// Time for which an evaluation waits for the lines that a new container has already written.
+/// Maximum time for which an evaluation waits until the log of a new or restarted container is open.
+const OPEN_TIME: Duration = Duration::from_secs(3);
+/// Time for which it then waits for the lines that the container has already written.
 const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
 /// Matches that no evaluation has reported yet.
@@ -63,6 +65,7 @@ struct Progress {
 /// Task that follows one container. It ends soon after `progress` is dropped.
 struct Follower {
     progress: watch::Sender<Progress>,
+    opened: watch::Receiver<Option<u64>>,
     error: Arc<Mutex<Option<String>>>,
 }
 
@@ -100,12 +103,13 @@ impl LogWatch {
         self.shared.has_matched.notified().await;
     }
 
-    /// Follows the containers of `pods` that have started, and no others.
+    /// Follows the containers of `pods` that have started, and no others. Waits for at most `patience` for the lines that they have written.
     pub(super) async fn follow(
         &mut self,
         api: &Api<Pod>,
         pods: &[Arc<DynamicObject>],
         only: Option<&str>,
+        patience: Duration,
     ) -> Result<(), String> {
         let mut wanted = BTreeMap::new();
         for pod in pods.iter().filter(|pod| is_path_segment(&pod.name_any())) {
@@ -128,27 +132,40 @@ impl LogWatch {
         self.memory
             .resize(LogPatterns::MEMORY + STREAM_BYTES * (self.tasks.len() + new))
             .map_err(|error| error.to_string())?;
+        let mut behind = Vec::new();
         for (key, (pod, progress)) in wanted {
             let container = key.1.clone();
             let follower = self.followers.entry(key).or_insert_with(|| {
                 let (sender, receiver) = watch::channel(progress);
                 let (shared, error) = (self.shared.clone(), Arc::<Mutex<_>>::default());
+                let (report_opened, opened) = watch::channel(None);
                 let reader = Reader {
                     api: api.clone(),
                     pod,
                     container,
                     until: self.since,
                     gap: None,
+                    restarts: 0,
+                    opened: report_opened,
                     shared,
                     error: error.clone(),
                 };
                 self.tasks.push(fair::spawn(reader.run(receiver)));
-                Follower { progress: sender, error }
+                Follower { progress: sender, opened, error }
             });
             follower.progress.send_if_modified(|known| std::mem::replace(known, progress) != progress);
+            if *follower.opened.borrow() < Some(progress.restarts) {
+                behind.push((follower.opened.clone(), progress.restarts));
+            }
         }
-        if new > 0 {
-            sleep(CATCH_UP_TIME).await;
+        if !behind.is_empty() {
+            let catch_up = async {
+                for (mut opened, restarts) in behind {
+                    _ = opened.wait_for(|it| *it >= Some(restarts)).await;
+                }
+                sleep(CATCH_UP_TIME).await;
+            };
+            _ = timeout(patience.min(OPEN_TIME + CATCH_UP_TIME), catch_up).await;
         }
         Ok(())
     }
@@ -206,6 +223,10 @@ struct Reader {
     until: DateTime<Utc>,
     /// Time before the first line of the open log. If the container had just restarted, its predecessor has lines in this time.
     gap: Option<(DateTime<Utc>, DateTime<Utc>)>,
+    /// Number of restarts of the container whose log is read.
+    restarts: u64,
+    /// The same number, once its log is open or has failed.
+    opened: watch::Sender<Option<u64>>,
     shared: Arc<Shared>,
     error: Arc<Mutex<Option<String>>>,
 }
@@ -224,11 +245,10 @@ impl Reader {
     }
 
     async fn follow(&mut self, mut progress: watch::Receiver<Progress>) {
-        let mut known_restarts = 0;
         loop {
             let Progress { restarts, is_running } = *progress.borrow_and_update();
             // A container can start and end before its log is opened.
-            if std::mem::replace(&mut known_restarts, restarts) < restarts {
+            if std::mem::replace(&mut self.restarts, restarts) < restarts {
                 _ = self.read(true).await;
             }
             let result = tokio::select! {
@@ -240,6 +260,7 @@ impl Reader {
             let delay = if is_running || failure.is_some() { RETRY_DELAY } else { Duration::MAX };
             *self.error.lock() =
                 failure.map(|failure| format!("failed to read the log of pod {}: {failure}", self.pod));
+            self.opened.send_replace(Some(restarts));
             if let Ok(Err(_)) = timeout(delay, progress.changed()).await {
                 return;
             }
@@ -254,6 +275,9 @@ impl Reader {
         let mut log = LogLines::open(&self.api, &self.pod, params, Some(gap.map_or(known, |(from, _)| from))).await?;
         let mut is_first = !previous;
         *self.error.lock() = None;
+        if !previous {
+            self.opened.send_replace(Some(self.restarts));
+        }
         // A proxy can close the request for a quiet log. It is then opened again.
         while let Ok(Some((at, line))) = log.next().await {
             if std::mem::take(&mut is_first) && at > known {
