@@ -16,7 +16,7 @@ use crate::{
     bench,
     checks::{
         audit, faults, installation, integrations, linters, nodes,
-        summary::{Summary, part},
+        summary::{Summary, describe_panics, part},
         text,
     },
     cluster::{self, Running},
@@ -331,7 +331,10 @@ fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
     thread::scope(|scope| {
         let long = scope.spawn(|| run_tests("cluster", &long, environment));
         let others = run_tests("cluster", &others, environment);
-        long.join().map_err(|_| anyhow!("the long tests panicked"))?.and(others)
+        match (long.join().map_err(|_| anyhow!("the long tests panicked"))?, others) {
+            (Err(first), Err(second)) => Err(anyhow!("{first}\n{second}")),
+            (long, others) => long.and(others),
+        }
     })
 }
 
@@ -341,8 +344,11 @@ const fn skip(name: &str) -> [&str; 2] {
 
 /// Runs tests of a program below `tests/`.
 fn run_tests(program: &str, arguments: &[&str], environment: &[(&str, String)]) -> Result<()> {
-    let all = [&["test", "--workspace", "--test", program, "--"], arguments].concat();
-    workspace::run("cargo", &all, &borrowed(environment))
+    let (succeeded, lines) = read_tests(program, arguments, environment)?;
+    if !succeeded {
+        bail!("tests in tests/{program} failed\n{}", describe_panics(&lines));
+    }
+    Ok(())
 }
 
 /// Runs tests, and returns the last line of JSON that they print.

@@ -51,9 +51,28 @@ pub fn part<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
     result
 }
 
+/// Returns the start of each panic in the output of tests, so that the end of a long log shows why they have failed.
+pub fn describe_panics(output: &[String]) -> String {
+    const LINES: usize = 5;
+    const CHARACTERS: usize = 600;
+    let mut text = String::new();
+    for (index, _) in output.iter().enumerate().filter(|(_, line)| line.contains(" panicked at ")) {
+        for line in output[index..].iter().take(LINES).take_while(|line| !line.starts_with("note: ")) {
+            text.extend(line.chars().take(CHARACTERS).chain(['\n']));
+        }
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn panic_is_described_with_its_test_and_message() {
+        let output = ["test a ... FAILED", "thread 'a' panicked at a.rs:1:", "too slow", "note: run with", "failures:"];
+        assert_eq!(describe_panics(&output.map(String::from)), "thread 'a' panicked at a.rs:1:\ntoo slow\n");
+    }
 
     #[test]
     fn failed_part_stops_nothing_and_fails_run() {
