@@ -11,7 +11,6 @@ mod grpc;
 mod http;
 mod nat;
 mod pool;
-mod reflection;
 mod reload;
 mod request;
 mod resolver;

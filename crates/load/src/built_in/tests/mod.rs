@@ -2,6 +2,7 @@
 
 mod credentials;
 mod grpc;
+mod grpc_libraries;
 mod tcp;
 
 use std::{
