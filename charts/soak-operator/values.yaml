@@ -113,6 +113,8 @@ injections:
   protectedNamespaces: [kube-system]
   # Whether injections can affect cluster-scoped objects, such as nodes.
   allowClusterScoped: false
+  # Whether `network` faults can have the mode `EphemeralContainer`. The Role of a run and the policy of its namespace must allow it too.
+  allowEphemeralNetwork: true
   # Maximum number of objects that one injection affects.
   maxTargets: 16
   # Maximum percentage of the matching objects that one injection affects.

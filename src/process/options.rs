@@ -167,6 +167,9 @@ pub(super) struct InjectionLimitOptions {
     /// Allow injections to affect cluster-scoped objects, such as nodes.
     #[arg(long, env = "SOAK_INJECTION_ALLOW_CLUSTER_SCOPED", default_value_t = false, num_args = 0..=1, require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(super) injection_allow_cluster_scoped: bool,
+    /// Allow `network` faults with the mode `EphemeralContainer`, where the Role of the run and the policy of its namespace allow them too.
+    #[arg(long, env = "SOAK_INJECTION_ALLOW_EPHEMERAL_NETWORK", default_value_t = true, num_args = 0..=1, require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set)]
+    pub(super) injection_allow_ephemeral_network: bool,
     /// Maximum number of objects that one injection affects.
     #[arg(long, env = "SOAK_INJECTION_MAX_TARGETS", default_value_t = 16)]
     pub(super) injection_max_targets: usize,
@@ -187,6 +190,7 @@ impl InjectionLimitOptions {
             injection_namespace_label,
             injection_protected_namespaces,
             injection_allow_cluster_scoped,
+            injection_allow_ephemeral_network,
             injection_max_targets,
             injection_max_percent,
             injection_max_active,
@@ -199,6 +203,7 @@ impl InjectionLimitOptions {
             namespace_label: injection_namespace_label.0,
             protected_namespaces: protected,
             allow_cluster_scoped: injection_allow_cluster_scoped,
+            allow_ephemeral_network: injection_allow_ephemeral_network,
             max_targets: injection_max_targets,
             max_percent: usize::from(injection_max_percent),
             max_active: injection_max_active,

@@ -60,6 +60,9 @@ spec:
             - --injection-namespace-label={{ .Values.injections.namespaceLabel }}
             - --injection-protected-namespaces={{ join "," .Values.injections.protectedNamespaces }}
             - --injection-allow-cluster-scoped={{ .Values.injections.allowClusterScoped }}
+            {{- if eq (toString .Values.injections.allowEphemeralNetwork) "false" }}
+            - --injection-allow-ephemeral-network=false
+            {{- end }}
             - --injection-max-targets={{ .Values.injections.maxTargets }}
             - --injection-max-percent={{ .Values.injections.maxPercent }}
             - --injection-max-active={{ .Values.injections.maxActive }}

@@ -6,6 +6,9 @@ use serde_json::{Value, json};
 use k8s_openapi::api::core::v1::Pod;
 use soak_api::names::label;
 
+/// Containers that service meshes add.
+const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
+
 /// Writes the names of the containers to an annotation of a pod or a pod template.
 pub(crate) fn annotate(pod: &mut Value) {
     let containers = pod["spec"]["containers"].as_array().into_iter().flatten();
@@ -39,9 +42,15 @@ pub(crate) fn application(pod: &Pod) -> Option<&str> {
     choose_application(pod, pod.spec.iter().flat_map(|spec| &spec.containers).map(|container| container.name.as_str()))
 }
 
+/// Returns the container with the proxy of a service mesh.
+pub(crate) fn proxy(pod: &Pod) -> Option<&str> {
+    let spec = pod.spec.as_ref()?;
+    let mut names = spec.containers.iter().chain(spec.init_containers.iter().flatten()).map(|it| it.name.as_str());
+    names.find(|name| PROXIES.contains(name))
+}
+
 /// Returns the [`application`] among the names of the containers of a pod.
 fn choose_application<'a>(pod: &impl ResourceExt, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
     let default = pod.annotations().get("kubectl.kubernetes.io/default-container").map(String::as_str);
     names.min_by_key(|name| (Some(*name) != default, PROXIES.contains(name)))
 }

@@ -22,6 +22,8 @@ use soak_expr::parse_quantity;
 use soak_helper::{ExitStatus, PROGRAM, ephemeral::User};
 use soak_net::cluster::{error::ApiFailure, kinds::uid};
 
+const STOPPER_SUFFIX: &str = "-stop";
+
 /// Container next to which a program runs.
 #[derive(Clone, Copy)]
 pub(crate) struct Target<'a> {
@@ -153,15 +155,22 @@ impl<'a> Target<'a> {
             ..SecurityContext::default()
         };
         EphemeralContainer {
-            name: name.into(),
-            image: Some(image.into()),
-            // The kubelet would replace variables in the arguments.
-            command: Some([PROGRAM].iter().chain(arguments).map(|word| word.replace('$', "$$")).collect()),
             target_container_name: Some(self.spec.name.clone()),
-            security_context: Some(security),
-            termination_message_policy: Some("FallbackToLogsOnError".into()),
-            ..EphemeralContainer::default()
+            ..container(name, image, arguments, security)
         }
+    }
+}
+
+/// Returns an ephemeral container that runs a program of the operator's image.
+pub(crate) fn container(name: &str, image: &str, arguments: &[&str], security: SecurityContext) -> EphemeralContainer {
+    EphemeralContainer {
+        name: name.into(),
+        image: Some(image.into()),
+        // The kubelet would replace variables in the arguments.
+        command: Some([PROGRAM].iter().chain(arguments).map(|word| word.replace('$', "$$")).collect()),
+        security_context: Some(security),
+        termination_message_policy: Some("FallbackToLogsOnError".into()),
+        ..EphemeralContainer::default()
     }
 }
 
@@ -216,7 +225,7 @@ pub(crate) fn exited_at(pod: &Pod, name: &str) -> Option<DateTime<Utc>> {
 /// Returns the container that stops another one, or `None` if that one has ended or is being stopped.
 pub(crate) fn stopper(pod: &Pod, name: &str) -> Option<EphemeralContainer> {
     let other = find(pod, name)?;
-    let own = format!("{name}-stop");
+    let own = format!("{name}{STOPPER_SUFFIX}");
     (state(pod, name) == Some(State::Running) && state(pod, &own).is_none()).then(|| EphemeralContainer {
         name: own,
         image: other.image.clone(),
@@ -224,6 +233,10 @@ pub(crate) fn stopper(pod: &Pod, name: &str) -> Option<EphemeralContainer> {
         security_context: other.security_context.clone(),
         ..EphemeralContainer::default()
     })
+}
+
+pub(crate) fn is_stopper(name: &str) -> bool {
+    name.ends_with(STOPPER_SUFFIX)
 }
 
 /// Returns the strategic merge patch of the subresource `ephemeralcontainers` that adds a container. Repeating it changes nothing.

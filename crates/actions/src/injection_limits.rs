@@ -26,6 +26,8 @@ pub struct InjectionLimits {
     pub protected_namespaces: BTreeSet<String>,
     /// Whether injections can affect cluster-scoped objects, such as nodes.
     pub allow_cluster_scoped: bool,
+    /// Whether `network` faults can add an ephemeral container with the capability `NET_ADMIN`.
+    pub allow_ephemeral_network: bool,
     /// Maximum number of objects that one injection affects.
     pub max_targets: usize,
     /// Maximum percentage of the matching objects that one injection affects.
@@ -42,6 +44,7 @@ impl Default for InjectionLimits {
             namespace_label: Some(("soak.dev/injection".into(), "allowed".into())),
             protected_namespaces: BTreeSet::from(["kube-system".to_owned()]),
             allow_cluster_scoped: false,
+            allow_ephemeral_network: true,
             max_targets: MAX_TARGETS,
             max_percent: 100,
             max_active: 64,

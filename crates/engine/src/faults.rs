@@ -6,9 +6,11 @@ use crate::time::delays::{self, USUAL_START_TIME};
 use soak_api::{
     Reason, RunState,
     checkpoint::{
-        Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState, StepStatus,
+        Failure, FaultShortfall, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState,
+        StepStatus,
     },
     spec::step::InjectStep,
+    text,
 };
 use soak_plan::{
     Plan,
@@ -17,6 +19,9 @@ use soak_plan::{
         classify::{is_infrastructure, is_interruption},
     },
 };
+
+/// Maximum number of faults whose shortfalls the verdict names.
+const MAX_SHORTFALLS: usize = 5;
 
 /// Returns the injections and `inject` steps of some phases of a section.
 fn injections<'a>(
@@ -39,13 +44,28 @@ pub(crate) fn had_no_effect(step: &StepStatus) -> bool {
 /// Returns why a cycle is inconclusive if one of its faults had no effect.
 pub(crate) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Failure> {
     let step = injections(plan, section.section, &section.phases).find(|step| had_no_effect(step))?;
-    (section.section == SectionKind::Cycle).then(|| Failure {
-        reason: Reason::NoEffect,
-        message: format!(
-            "the operator did not observe the effect of the fault {}, so the cycle may not have tested the system",
-            step.name
-        ),
-        ..Failure::default()
+    let name = &step.name;
+    // The verdict explains a shortfall.
+    let problem = if shortfall(step).is_some() {
+        format!("the fault {name} has done less than its spec says")
+    } else {
+        format!("the operator did not observe the effect of the fault {name}")
+    };
+    let message = format!("{problem}, so the cycle may not have tested the system");
+    (section.section == SectionKind::Cycle).then(|| Failure { reason: Reason::NoEffect, message, ..Failure::default() })
+}
+
+fn shortfall(step: &StepStatus) -> Option<&str> {
+    match step.outputs.get(InjectStep::SHORTFALL)? {
+        OutputValue::Text(text) => Some(text),
+        _ => None,
+    }
+}
+
+/// Returns a clause for each fault that has done less than its spec says.
+pub(crate) fn describe_shortfalls(status: &RunState) -> impl Iterator<Item = String> {
+    status.shortfalls.iter().map(|(name, FaultShortfall { cycles, message })| {
+        format!("fault {name} in {cycles} of {} cycles: {message}", status.cycles.completed)
     })
 }
 
@@ -102,7 +122,17 @@ pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunS
                 && step.fault().is_some()
                 && !had_no_effect(step)
                 && describe_missed_steps(phase_plan, phase, step).is_none();
-            let count = status.tested_faults.entry(format!("{}/{}", phase.name, step.name)).or_default();
+            let name = format!("{}/{}", phase.name, step.name);
+            if let Some(message) = shortfall(step)
+                && (status.shortfalls.len() < MAX_SHORTFALLS || status.shortfalls.contains_key(&name))
+            {
+                let known = status.shortfalls.entry(name.clone()).or_default();
+                *known = FaultShortfall {
+                    cycles: known.cycles.saturating_add(1),
+                    message: text::cut(message, text::MESSAGE),
+                };
+            }
+            let count = status.tested_faults.entry(name).or_default();
             *count = count.saturating_add(is_tested.into());
         }
     }

@@ -11,6 +11,7 @@ pub mod artifacts;
 mod canary;
 pub mod ephemeral;
 mod node;
+mod sockets;
 mod stress;
 
 use std::{fs::File, io::Write, path::PathBuf, process::ExitCode};
@@ -107,6 +108,9 @@ pub enum Command {
     /// Fill a volume.
     #[command(hide = true)]
     Fill(ephemeral::Fill),
+    /// Impair or break the connections of this pod.
+    #[command(hide = true)]
+    Network(ephemeral::Network),
     /// Report the user of another container of this pod.
     #[command(hide = true)]
     FindUser { container: String },
@@ -130,6 +134,7 @@ pub fn main(command: Command) -> ExitCode {
         Command::Artifacts(artifacts) => block_on(artifacts.run()),
         Command::Inspect(inspect) => block_on(inspect.run()),
         Command::Fill(fill) => block_on(fill.run()),
+        Command::Network(network) => block_on(network.run()),
         Command::FindUser { container } => ephemeral::report_user(&container).into(),
         Command::Stop(stop) => stop.run().into(),
         Command::Load { config } => soak_load::main(&config),

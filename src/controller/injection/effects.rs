@@ -174,8 +174,9 @@ impl InjectionReconciler<'_> {
             self.cache.finish_write(index);
         }
         // A helper also waits for its pod, and a drain waits for disruption budgets.
-        let can_wait = matches!(entry.revert, RevertAction::Helper(_) | RevertAction::Fill(_))
-            || context.plan.is_some_and(|plan| matches!(plan.fault, Fault::Node(_)));
+        let can_wait =
+            matches!(entry.revert, RevertAction::Helper(_) | RevertAction::Fill(_) | RevertAction::Network(_))
+                || context.plan.is_some_and(|plan| matches!(plan.fault, Fault::Node(_)));
         let has_failed = matches!(observation, EntryObservation::Retrying { .. }) && !can_wait;
         if has_failed {
             self.cache.record_failed_request(started_at);

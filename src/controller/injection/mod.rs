@@ -206,7 +206,7 @@ impl Reconciler for InjectionContext {
         let reconcile = async {
             let seed = injection.spec.seed.map(|seed| seed.to_string()).or_else(|| injection.uid()).unwrap_or_default();
             let plan = spec_error.map_or_else(|| InjectionPlan::parse(&injection.spec, &seed), Err);
-            machine::reconcile(InjectionReconciler::new(self, cache, injection, &plan, &seed)).await
+            Box::pin(machine::reconcile(InjectionReconciler::new(self, cache, injection, &plan, &seed))).await
         };
         Box::pin(reconcile.instrument(span)).await
     }

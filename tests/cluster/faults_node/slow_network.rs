@@ -1,15 +1,21 @@
 //! `network` faults that queue packets. A client prints whether a request has taken longer than a second.
 
-use kube::ResourceExt;
+use kube::{
+    ResourceExt,
+    api::{DeleteParams, LogParams},
+};
 use serde_json::{Value, json};
 
-use crate::faults_node::{
-    fixture::{Fixture, SERVE_SCRIPT, address},
-    node::signal,
+use crate::{
+    faults_node::{
+        fixture::{Fixture, SERVE_SCRIPT, address},
+        node::signal,
+    },
+    support::wait_for,
 };
 use soak_api::{
     FailureInjection, Reason,
-    status::injection::{EntryState, InjectionPhase},
+    status::injection::{EntryState, InjectionPhase, Shortfall},
 };
 
 /// Starts a server with a Service, and a client that uses the address of the Service.
@@ -69,6 +75,33 @@ async fn delay_of_service_is_counted_and_spares_other_peers() {
 }
 
 #[tokio::test]
+async fn replaced_peer_voids_fault_of_pod_whose_first_container_crashes() {
+    let fixture = Fixture::create().await;
+    let first = fixture.create_script_pod("cache", SERVE_SCRIPT).await;
+    let container = |name: &str, script: &str| json!({"name": name, "image": "localhost/busybox:1", "command": ["sh", "-c", script]});
+    let containers =
+        [container("broken", "exit 1"), container("main", &timing_script(&format!("{} 8080", address(&first))))];
+    let spec = json!({"terminationGracePeriodSeconds": 1, "restartPolicy": "Never", "containers": containers});
+    fixture.team.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "client"}, "spec": spec})).await;
+    fixture.inject("slow", delay(json!({"peerSelector": {"matchLabels": {"app": "cache"}}}), "10m")).await;
+    fixture.wait_until_injected("slow").await;
+    let main = LogParams { container: Some("main".into()), ..LogParams::default() };
+    let is_slow = async || fixture.team.pods().logs("client", &main).await.ok()?.contains("slow").then_some(());
+    wait_for("a slow request", is_slow).await;
+    let metadata = json!({"name": "successor", "labels": {"app": "cache"}});
+    let spec = json!({"terminationGracePeriodSeconds": 1, "containers": [container("main", SERVE_SCRIPT)]});
+    fixture.create_pod(json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await;
+    fixture.team.pods().delete("cache", &DeleteParams::default().grace_period(0)).await.unwrap();
+    fixture.abort("slow").await;
+    let status = fixture.wait_until("slow", InjectionPhase::Recovered).await.status.unwrap();
+    assert_eq!(
+        (status.shortfall, status.figures().replaced_peer),
+        (Some(Shortfall::PeerReplaced), Some(address(&first)))
+    );
+    fixture.delete().await;
+}
+
+#[tokio::test]
 async fn delay_of_host_ends_with_killed_helper_while_operator_is_down() {
     let mut fixture = create_client().await;
     fixture.inject("slow", delay(json!({"peerHosts": ["cache"]}), "10m")).await;
@@ -91,7 +124,7 @@ async fn rare_delay_ends_on_time_although_helper_is_frozen() {
     signal(&uid, "node-helper", "-STOP");
     let is_blocked =
         async || fixture.last_lines("client", 1).await.first().is_some_and(|it| it != "fast").then_some(());
-    crate::support::wait_for("a request that the queue holds", is_blocked).await;
+    wait_for("a request that the queue holds", is_blocked).await;
     fixture.wait_for_output("client", "fast").await;
     signal(&uid, "node-helper", "-CONT");
     fixture.start_operator();

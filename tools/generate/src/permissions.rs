@@ -80,12 +80,14 @@ const fn condition(when: When) -> &'static str {
         When::Evicts => "With `evict`, ",
         When::Restores => "With `restore`, ",
         When::RollsStatefulSet => "For the pod template of a StatefulSet, ",
-        When::ListsPeers => "With `peerSelector` or the mode `NetworkPolicy`, ",
+        When::ListsPeers => "With `peerSelector`, `outgoing` or the mode `NetworkPolicy`, ",
         When::HasPeerService => "With `peerService`, in its namespace, ",
         When::InContainer => "With the scope `Container`, ",
         When::OnNode => "With the scope `Node`, ",
         When::UsesHelper => "In the default mode, ",
         When::UsesPolicy => "With the mode `NetworkPolicy`, ",
+        When::UsesContainer => "With the mode `EphemeralContainer`, ",
+        When::HasOutgoingPeers => "With `outgoing`, ",
         When::Drains => "With `drain`, ",
     }
 }

@@ -128,7 +128,8 @@ pub async fn inject(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
         RevertAction::Created(object) => mechanisms::created::inject(ctx, entry, object).await,
         RevertAction::Toxic(toxic_ref) => mechanisms::toxic::inject(ctx, toxic_ref).await,
         RevertAction::Helper(task) => mechanisms::helper::inject(ctx, entry, task).await,
-        RevertAction::Fill(task) => mechanisms::fill::inject(ctx, entry, task).await,
+        RevertAction::Fill(task) => mechanisms::container::inject(ctx, entry, task).await,
+        RevertAction::Network(task) => mechanisms::container::inject(ctx, entry, task).await,
     }
 }
 
@@ -146,7 +147,8 @@ pub async fn check(ctx: &FaultContext<'_>, entry: &JournalEntry) -> Option<Entry
         RevertAction::Nothing => return None,
         RevertAction::Toxic(toxic_ref) => return mechanisms::toxic::check(ctx, toxic_ref).await,
         RevertAction::Helper(task) => return mechanisms::helper::check(ctx, entry, task).await,
-        RevertAction::Fill(task) => (&entry.target, mechanisms::fill::check(ctx, entry, task).await),
+        RevertAction::Fill(task) => (&entry.target, mechanisms::container::check(ctx, entry, &task.name).await),
+        RevertAction::Network(task) => (&entry.target, mechanisms::container::check(ctx, entry, &task.name).await),
         RevertAction::Fields { fields, .. } => (&entry.target, mechanisms::fields::check(ctx, entry, fields).await),
         RevertAction::Restore { .. } => (&entry.target, mechanisms::restore::check(ctx, entry).await),
         RevertAction::Created(created) => (&created.object, mechanisms::created::check(ctx, entry, created).await),
@@ -167,7 +169,7 @@ pub fn check_timeout(deadline: Option<DateTime<Utc>>) -> Duration {
 
 /// Reverts the fault of a journal entry and confirms the result. Succeeds also if the fault was never injected.
 pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObservation {
-    match &entry.revert {
+    let mut observation = match &entry.revert {
         RevertAction::Nothing => mechanisms::deletion::check_deleted(ctx, entry).await,
         RevertAction::Fields { subresource, fields, managers } => {
             mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await
@@ -176,8 +178,13 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
         RevertAction::Created(object) => mechanisms::created::revert(ctx, object).await,
         RevertAction::Toxic(toxic_ref) => mechanisms::toxic::revert(ctx, entry, toxic_ref).await,
         RevertAction::Helper(task) => mechanisms::helper::revert(ctx, entry, task).await,
-        RevertAction::Fill(task) => mechanisms::fill::revert(ctx, entry, task).await,
+        RevertAction::Fill(task) => mechanisms::container::revert(ctx, entry, &task.name).await,
+        RevertAction::Network(task) => mechanisms::container::revert(ctx, entry, &task.name).await,
+    };
+    if let EntryObservation::HelperExited { figures, .. } = &mut observation {
+        Box::pin(kinds::network::explain_figures(ctx, entry, figures)).await;
     }
+    observation
 }
 
 /// Returns the failure of a revert that needs a removed API version.

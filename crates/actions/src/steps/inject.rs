@@ -16,7 +16,7 @@ use soak_api::{
     FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
-    status::injection::InjectionPhase,
+    status::injection::{InjectionPhase, Shortfall},
 };
 use soak_net::cluster::error::ApiFailure;
 use soak_plan::{StepObservation, StepResult, injection::InjectionPlan, run::classify::is_outage};
@@ -73,8 +73,10 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
             .outputs()
             .map(|(name, value)| (name.into(), OutputValue::Integer(value.try_into().unwrap_or(i64::MAX)))),
     );
-    if expects_effect || figures.packets.is_some() {
-        let had_effect = (!expects_effect || status.effect_observed_at.is_some()) && !status.saw_no_packet();
+    // Earlier releases stored no shortfall.
+    let is_void = status.shortfall.map_or_else(|| status.saw_no_packet(), Shortfall::voids_fault);
+    if expects_effect || is_void || figures.packets.is_some() {
+        let had_effect = (!expects_effect || status.effect_observed_at.is_some()) && !is_void;
         result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(had_effect));
     }
     result.running_at = status.injected_at;
@@ -118,6 +120,8 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
     [
         ("fault", text(&status.fault)),
         ("targets", text(&status.target_summary)),
+        (InjectStep::PEERS, status.figures().describe_peers().map(OutputValue::Text)),
+        (InjectStep::SHORTFALL, status.describe_shortfall().map(OutputValue::Text)),
         (InjectStep::INJECTED_AT, time(status.injected_at)),
         (InjectStep::REVERTED_AT, time(ended_at.filter(|_| was_lasting))),
         (InjectStep::ACTIVE_SECONDS, active.map(OutputValue::Number)),

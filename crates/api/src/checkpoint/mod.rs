@@ -46,8 +46,8 @@ pub use load::{
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{
-    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, Repetitions, SavedPod, SectionKind,
-    SectionStatus, StepFault, StepKey, StepState, StepStatus,
+    FailedPods, Failure, FailureClass, FaultShortfall, OutputValue, PhaseStatus, PreviousAttempt, Repetitions,
+    SavedPod, SectionKind, SectionStatus, StepFault, StepKey, StepState, StepStatus,
 };
 pub use signal::{SentSignal, SignalOutcome};
 
@@ -331,6 +331,9 @@ pub struct RunState {
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
+    /// Latest shortfall of up to five faults, by `PHASE/STEP`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub shortfalls: BTreeMap<String, FaultShortfall>,
     /// Number of cycles in which a step had the reason `NoOverlap`.
     pub cycles_without_overlap: u32,
     /// Whether the cleanup has finished, or the run has none.

@@ -1,6 +1,8 @@
 //! Status of a `FailureInjection`. It contains the journal, which is stored before the fault is injected and has all data that is needed to
 //! revert the fault.
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, Utc};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -10,6 +12,8 @@ use crate::{Condition, Reason, status::condition::unobserved};
 
 /// Maximum number of objects that one injection can affect.
 pub const MAX_TARGETS: usize = 64;
+/// Maximum number of peers that a `network` fault reports for each target.
+pub const MAX_REPORTED_PEERS: usize = 16;
 
 /// Phase of an injection.
 #[derive(
@@ -182,6 +186,26 @@ pub struct HelperTask {
     pub one_shot: bool,
 }
 
+impl HelperTask {
+    /// Returns whether the task changes the network, which belongs to the pod instead of a container.
+    pub fn changes_network(&self) -> bool {
+        self.arguments.first().is_some_and(|action| ["cut", "dns", "shape"].contains(&action.as_str()))
+    }
+}
+
+/// Task of an ephemeral container that impairs or breaks the connections of its pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct NetworkTask {
+    /// Name of the ephemeral container.
+    pub name: String,
+    /// ID of the container of the application, whose liveness probe can fail. Empty if it doesn't run.
+    #[serde(default)]
+    pub container_id: String,
+    /// Command-line arguments with the peers and the fault.
+    pub arguments: Vec<String>,
+}
+
 /// Task of an ephemeral container that fills a volume of its pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -198,7 +222,7 @@ pub struct FillTask {
 
 /// Figures that a helper reports at its end.
 #[serde_with::skip_serializing_none]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct FaultFigures {
     /// Number of packets that a `network` fault has seen. Without any, the fault had no effect.
@@ -207,6 +231,15 @@ pub struct FaultFigures {
     pub packets_delayed: Option<u64>,
     /// Number of these packets that were dropped.
     pub packets_dropped: Option<u64>,
+    /// Number of open connections that a `network` fault has reset or silenced.
+    pub connections: Option<u64>,
+    /// Peers whose packets a `network` fault has affected, such as `db:5432`. At most 16.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<String>,
+    /// Name of the container of a service mesh that has opened the connections to these peers.
+    pub proxy: Option<String>,
+    /// Peer whose pod was replaced by one with another address, to which the fault didn't apply.
+    pub replaced_peer: Option<String>,
     /// Number of bytes that a `volumeFill` fault has used.
     pub filled_bytes: Option<u64>,
     /// Number of processes of the target that the kernel has killed for lack of memory during a `stress` fault.
@@ -222,25 +255,38 @@ impl FaultFigures {
     pub const STRESSOR_KILLS: &str = "stressorKills";
 
     /// Names of the outputs that add up if a fault is repeated.
-    pub const COUNTS: [&str; 5] =
-        ["packets", "packetsDelayed", "packetsDropped", Self::TARGET_KILLS, Self::STRESSOR_KILLS];
+    pub const COUNTS: [&str; 6] =
+        ["packets", "packetsDelayed", "packetsDropped", "connections", Self::TARGET_KILLS, Self::STRESSOR_KILLS];
 
-    /// Returns the figures that are set, with the names of their outputs.
-    pub fn outputs(self) -> impl Iterator<Item = (&'static str, u64)> {
-        let Self { packets, packets_delayed, packets_dropped, filled_bytes, target_kills, stressor_kills } = self;
-        let counts =
-            Self::COUNTS.into_iter().zip([packets, packets_delayed, packets_dropped, target_kills, stressor_kills]);
-        let all = counts.chain([("filledBytes", filled_bytes)]);
+    /// Returns the numbers that are set, with the names of their outputs.
+    pub fn outputs(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
+        let Self { packets, packets_delayed, packets_dropped, connections, target_kills, stressor_kills, .. } = *self;
+        let counts = [packets, packets_delayed, packets_dropped, connections, target_kills, stressor_kills];
+        let all = Self::COUNTS.into_iter().zip(counts).chain([("filledBytes", self.filled_bytes)]);
         all.filter_map(|(name, value)| Some((name, value?)))
     }
 
-    fn add(self, other: Self) -> Self {
+    /// Returns the peers for a sentence, such as `db:5432, cache:6379`, or `None` if there are none.
+    pub fn describe_peers(&self) -> Option<String> {
+        const SHOWN: usize = 3;
+        let shown = self.peers.chunks(SHOWN).next()?.join(", ");
+        let more = if self.peers.len() > SHOWN { " and others" } else { "" };
+        let proxy = self.proxy.as_ref().map(|name| format!(" (connections of the proxy {name})")).unwrap_or_default();
+        Some(format!("{shown}{more}{proxy}"))
+    }
+
+    fn add(self, other: &Self) -> Self {
         let sum =
-            |field: fn(&Self) -> Option<u64>| [&self, &other].into_iter().filter_map(field).reduce(u64::saturating_add);
+            |field: fn(&Self) -> Option<u64>| [&self, other].into_iter().filter_map(field).reduce(u64::saturating_add);
+        let peers: BTreeSet<&String> = self.peers.iter().chain(&other.peers).collect();
         Self {
             packets: sum(|it| it.packets),
             packets_delayed: sum(|it| it.packets_delayed),
             packets_dropped: sum(|it| it.packets_dropped),
+            connections: sum(|it| it.connections),
+            peers: peers.into_iter().cloned().collect(),
+            proxy: self.proxy.clone().or_else(|| other.proxy.clone()),
+            replaced_peer: self.replaced_peer.clone().or_else(|| other.replaced_peer.clone()),
             filled_bytes: sum(|it| it.filled_bytes),
             target_kills: sum(|it| it.target_kills),
             stressor_kills: sum(|it| it.stressor_kills),
@@ -279,12 +325,43 @@ pub enum RevertAction {
     Helper(HelperTask),
     /// End the ephemeral container that fills a volume.
     Fill(FillTask),
+    /// End the ephemeral container of a network fault.
+    Network(NetworkTask),
 }
 
 impl RevertAction {
     /// Returns whether the fault lasts until it is reverted. A killed pod or a single signal has nothing to revert.
     pub const fn lasts(&self) -> bool {
         !matches!(self, Self::Nothing | Self::Helper(HelperTask { one_shot: true, .. }))
+    }
+
+    /// Returns the arguments of the helper or the ephemeral container if the fault changes the network of a pod.
+    pub fn network_arguments(&self) -> Option<&[String]> {
+        match self {
+            Self::Helper(task) if task.changes_network() => Some(&task.arguments),
+            Self::Network(task) => Some(&task.arguments),
+            _ => None,
+        }
+    }
+}
+
+/// Way in which a fault has done less than its spec says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Shortfall {
+    /// No packet came from the peers.
+    NoPacket,
+    /// The target had no peer, which the spec allows.
+    NoPeer,
+    /// The fault stopped applying, because a peer was replaced.
+    PeerReplaced,
+    /// The fault ended early with a target.
+    TargetLost,
+}
+
+impl Shortfall {
+    /// Returns whether the fault counts as having had no effect.
+    pub const fn voids_fault(self) -> bool {
+        matches!(self, Self::NoPacket | Self::PeerReplaced)
     }
 }
 
@@ -423,6 +500,8 @@ pub struct FailureInjectionStatus {
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub termination_reason: Reason,
+    /// Way in which the fault has done less than its spec says: `NoPacket`, `NoPeer`, `PeerReplaced` or `TargetLost`.
+    pub shortfall: Option<Shortfall>,
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub failure_message: String,
@@ -431,7 +510,25 @@ pub struct FailureInjectionStatus {
 impl FailureInjectionStatus {
     /// Returns the sums of the figures of all targets.
     pub fn figures(&self) -> FaultFigures {
-        self.journal.iter().filter_map(|entry| entry.figures).fold(FaultFigures::default(), FaultFigures::add)
+        self.journal.iter().filter_map(|entry| entry.figures.as_ref()).fold(FaultFigures::default(), FaultFigures::add)
+    }
+
+    /// Returns a clause that explains the shortfall.
+    pub fn describe_shortfall(&self) -> Option<String> {
+        Some(match self.shortfall? {
+            Shortfall::NoPacket => {
+                "the target received no packet from the peers; check the peers and their ports".into()
+            }
+            Shortfall::NoPeer => "the target had no connection that the fault could affect".into(),
+            Shortfall::PeerReplaced => {
+                let peer = self.figures().replaced_peer.unwrap_or_default();
+                format!("it stopped applying when the peer {peer} was replaced by a pod with another address")
+            }
+            Shortfall::TargetLost => {
+                let lost = self.journal.iter().find(|entry| entry.state == EntryState::TargetDeleted)?;
+                format!("it ended early, together with {}", lost.target.title())
+            }
+        })
     }
 
     /// Returns whether the helpers of all targets have reported that no packet came from the peers.

@@ -6,7 +6,8 @@ use super::{InjectionMachine, ObjectEventType};
 use soak_api::{
     FailureInjectionStatus, Reason,
     names::event,
-    status::injection::{InjectionPhase, JournalEntry},
+    spec::fault::Fault,
+    status::injection::{EntryState, InjectionPhase, JournalEntry, Shortfall},
     text,
 };
 use soak_plan::protocol::{
@@ -154,15 +155,17 @@ impl InjectionMachine<'_> {
         self.status.recovered_at = healthy_at;
         let has_recovery = self.plan.is_ok_and(|plan| plan.recovery.is_some());
         let ended_early = format!("The fault ended {}", self.describe_early_end());
+        self.status.shortfall = self.find_shortfall();
+        let is_void = self.status.shortfall.is_some_and(Shortfall::voids_fault);
+        let fell_short = self.status.describe_shortfall().map(|clause| format!("The fault has ended, but {clause}"));
         let (reason, message) = match &self.status.termination_reason {
             Reason::None if self.pending_effect().is_some() => (
                 Reason::NoEffect,
                 "The fault has ended, but the operator never found the condition in spec.effect true",
             ),
-            Reason::None if self.status.saw_no_packet() => (
-                Reason::NoEffect,
-                "The fault has ended, but the target received no packet from the peers; check the peers and their ports",
-            ),
+            Reason::None if let Some(message) = &fell_short => {
+                (if is_void { Reason::NoEffect } else { Reason::Recovered }, message.as_str())
+            }
             Reason::None if has_recovery => (Reason::Recovered, "The fault has ended and the system is healthy"),
             Reason::None => (Reason::Recovered, "The fault has ended"),
             Reason::Aborted => (Reason::Aborted, "The injection was aborted"),
@@ -177,8 +180,27 @@ impl InjectionMachine<'_> {
             _ => " and the fault was reverted",
         };
         let unrestored = self.describe_unrestored();
-        let message = format!("{message}{reverted}{unrestored}{unknown_time}{}", self.describe_kills());
+        let peers =
+            self.status.figures().describe_peers().map(|it| format!("; affected peers: {it}")).unwrap_or_default();
+        let message = format!("{message}{reverted}{unrestored}{unknown_time}{}{peers}", self.describe_kills());
         self.finish(InjectionPhase::Recovered, reason, &message);
+    }
+
+    /// Returns how a reverted network fault has done less than its spec says.
+    fn find_shortfall(&self) -> Option<Shortfall> {
+        let is_lost = |entry: &JournalEntry| {
+            entry.state == EntryState::TargetDeleted
+                && entry.injected_at.is_some()
+                && entry.revert.network_arguments().is_some()
+        };
+        if self.status.figures().replaced_peer.is_some() {
+            return Some(Shortfall::PeerReplaced);
+        }
+        if self.status.saw_no_packet() {
+            let is_allowed = self.plan.is_ok_and(|plan| matches!(&plan.fault, Fault::Network(it) if it.allow_no_peers));
+            return Some(if is_allowed { Shortfall::NoPeer } else { Shortfall::NoPacket });
+        }
+        self.status.journal.iter().any(is_lost).then_some(Shortfall::TargetLost)
     }
 
     /// Sets the final phase of the injection.

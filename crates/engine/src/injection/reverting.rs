@@ -28,9 +28,11 @@ fn proves_injection(revert: &RevertAction, result: EntryState) -> bool {
         // which it was injected.
         RevertAction::Created(_) | RevertAction::Nothing => false,
         RevertAction::Restore { .. } => matches!(result, EntryState::Reverted | EntryState::Superseded),
-        RevertAction::Fields { .. } | RevertAction::Helper(_) | RevertAction::Fill(_) | RevertAction::Toxic(_) => {
-            result == EntryState::Reverted
-        }
+        RevertAction::Fields { .. }
+        | RevertAction::Helper(_)
+        | RevertAction::Fill(_)
+        | RevertAction::Network(_)
+        | RevertAction::Toxic(_) => result == EntryState::Reverted,
     }
 }
 
@@ -62,7 +64,7 @@ impl InjectionMachine<'_> {
                 (RevertAction::Nothing, _) => (EntryState::Reverted, ""),
                 (_, Some(EntryObservation::Reverted { message })) => (EntryState::Reverted, message.as_str()),
                 (_, Some(EntryObservation::HelperExited { at, has_lost_target, figures })) => {
-                    entry.figures = *figures;
+                    entry.figures = figures.as_deref().cloned();
                     // The clock of the node can be wrong.
                     entry.reverted_at = entry.injected_at.map(|start| start.max(*at).min(now));
                     if *has_lost_target {

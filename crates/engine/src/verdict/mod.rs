@@ -98,6 +98,8 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
         (0, _) => message,
         (missed, all) => format!("{message}; in {missed} of {all} cycles, a fault overlapped no step (NoOverlap)"),
     };
+    let message =
+        faults::describe_shortfalls(status).fold(message, |message, shortfall| format!("{message}; {shortfall}"));
     let untested = faults::find_untested(plan, status);
     let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
     let (reason, message) = match untested.first() {

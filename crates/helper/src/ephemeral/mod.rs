@@ -1,15 +1,17 @@
-//! Programs that run in an ephemeral container, with the user of another container of their pod.
+//! Programs that run in an ephemeral container. Only [`Network`] needs a capability; the others have the user of another container.
 //!
-//! This folder may use `soak-api`, `soak-analysis` and `soak-pprof`. It needs no privileges.
+//! This folder may use `soak-api`, `soak-analysis`, `soak-pprof`, and the network faults of the node helper.
 
 mod fill;
 pub mod inspect;
+mod network;
 mod stop;
 mod target;
 
 use crate::{ExitStatus, leave_message};
 
 pub use fill::{FILLED, Fill};
+pub use network::{NETWORK_ACTIVE, Network};
 pub use stop::Stop;
 pub use target::User;
 

@@ -3,7 +3,7 @@
 //! [`lifecycle`] injects, keeps and reverts one of the [`actions`]. This folder may use the stressor, and the processes of the node.
 
 mod actions;
-mod background;
+pub(crate) mod background;
 pub(crate) mod dns;
 pub(crate) mod effect;
 mod lifecycle;
@@ -13,7 +13,7 @@ pub(crate) mod prefix;
 mod pressure;
 pub(crate) mod process_scope;
 pub(crate) mod resolv;
-mod shape;
+pub(crate) mod shape;
 mod signals;
 
 use chrono::{DateTime, Utc};

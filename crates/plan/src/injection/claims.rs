@@ -6,6 +6,7 @@ use super::TargetPlan;
 use soak_api::{
     FailureInjection,
     checkpoint::is_same_cluster,
+    records::digest,
     status::injection::{JournalEntry, ObjectRef, RevertAction, ToxicRef},
 };
 
@@ -52,6 +53,10 @@ pub fn claims(journal: &[JournalEntry]) -> Vec<Claim> {
                     paths.chain(stops_rollout.then_some("/spec/template")).map(on_target).collect()
                 }
                 RevertAction::Restore { .. } => vec![on_target("")],
+                RevertAction::Helper(task) if task.changes_network() => {
+                    vec![on_target(&network_field(&task.arguments))]
+                }
+                RevertAction::Network(task) => vec![on_target(&network_field(&task.arguments))],
                 RevertAction::Helper(task) => {
                     let name = task.arguments.first().map_or("", String::as_str);
                     vec![on_target(&format!("/helper/{name}"))]
@@ -71,6 +76,12 @@ pub fn claims(journal: &[JournalEntry]) -> Vec<Claim> {
             }
         })
         .collect()
+}
+
+/// Returns the field of a network fault. Each one has its own rules, so only equal faults conflict.
+fn network_field(arguments: &[String]) -> String {
+    let digest = digest(&arguments.join(" "));
+    format!("/network/{}", &digest[digest.len() - 8..])
 }
 
 /// Active injection with its claims.
@@ -201,7 +212,19 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::{super::InjectionPlan, *};
-    use soak_api::status::injection::FaultObject;
+    use soak_api::status::injection::{FaultObject, HelperTask};
+
+    #[test]
+    fn only_equal_network_faults_conflict() {
+        let claim = |peer: &str| {
+            let arguments = vec!["shape".into(), format!("--peer={peer}"), "--delay-ms=300".into()];
+            let revert = RevertAction::Helper(HelperTask { arguments, ..HelperTask::default() });
+            claims(&[JournalEntry { revert, ..JournalEntry::default() }])
+        };
+        let active = [ActiveInjection { namespace: "n".into(), name: "i".into(), claims: claim("10.0.0.1") }];
+        assert!(find_conflict(&claim("10.0.0.2"), &active, "n").is_none());
+        assert!(find_conflict(&claim("10.0.0.1"), &active, "n").is_some());
+    }
 
     #[test]
     fn many_claims_are_shortened_to_whole_object() {

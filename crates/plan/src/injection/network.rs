@@ -9,6 +9,8 @@ pub enum NetworkMechanism {
     Routes,
     /// A helper on the node passes the packets through a queue, which can match ports, and delay or drop each packet.
     Queue,
+    /// An ephemeral container in the pod has that queue.
+    QueueInPod,
     /// A NetworkPolicy denies the traffic, and the network plugin enforces it.
     NetworkPolicy,
 }
@@ -18,6 +20,7 @@ impl NetworkMechanism {
     pub fn of(fault: &NetworkFault) -> Self {
         match fault.mode {
             PartitionMode::NetworkPolicy => Self::NetworkPolicy,
+            PartitionMode::EphemeralContainer => Self::QueueInPod,
             PartitionMode::Node if fault.queue_field().is_some() => Self::Queue,
             PartitionMode::Node => Self::Routes,
         }

@@ -59,6 +59,9 @@ pub fn for_check(check: Check, fault: &Fault, kind: &str, object: &Permission) -
 
 fn applies(when: When, fault: &Value, target: &Value) -> bool {
     let uses_policy = fault["mode"] == "NetworkPolicy";
+    let uses_container = fault["mode"] == "EphemeralContainer";
+    // An expression can be true.
+    let has_outgoing_peers = !fault["outgoing"].is_null() && fault["outgoing"] != false;
     match when {
         When::Always => true,
         When::Selects => target["name"].is_null(),
@@ -67,11 +70,13 @@ fn applies(when: When, fault: &Value, target: &Value) -> bool {
         When::Evicts => fault["evict"] == true,
         When::Restores => fault["restore"] == true,
         When::RollsStatefulSet => target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template"),
-        When::ListsPeers => uses_policy || !fault["peerSelector"].is_null(),
+        When::ListsPeers => uses_policy || has_outgoing_peers || !fault["peerSelector"].is_null(),
+        When::HasOutgoingPeers => has_outgoing_peers,
+        When::UsesContainer => uses_container,
         When::HasPeerService => !fault["peerService"].is_null(),
         When::InContainer => fault["scope"] == "Container",
         When::OnNode => fault["scope"] != "Container",
-        When::UsesHelper => !uses_policy,
+        When::UsesHelper => !uses_policy && !uses_container,
         When::UsesPolicy => uses_policy,
         When::Drains => fault["drain"] == true,
         When::OnOtherCluster | When::Waits | When::DeletesLater | When::HasService => false,

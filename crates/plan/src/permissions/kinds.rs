@@ -106,7 +106,15 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                     rule(LIST, On::Targets).when(When::ListsPeers),
                     rule(GET, On::Peers(Resource::SERVICE)).when(When::HasPeerService),
                     rule(LIST, On::Peers(Resource::ENDPOINT_SLICE)).when(When::HasPeerService),
+                    rule(LIST, On::Peers(Resource::POD))
+                        .when(When::HasPeerService)
+                        .at_most(Optional("the fault affects the pods of the Service only on its ports")),
+                    rule(LIST, On::Other(Resource::SERVICE))
+                        .when(When::HasOutgoingPeers)
+                        .at_most(Optional("peers have no names, and the Services of the workload are not spared")),
                     EXEC.when(When::UsesHelper),
+                    CHANGE.subresource("ephemeralcontainers").when(When::UsesContainer).checked(Check::Change),
+                    READ.subresource("log").when(When::UsesContainer).checked(Check::Change),
                     rule(&["create", "get", "list", "delete"], On::Other(Resource::NETWORK_POLICY))
                         .when(When::UsesPolicy),
                     rule(OWN, PODS)

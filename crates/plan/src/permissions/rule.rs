@@ -88,6 +88,8 @@ pub enum When {
     OnNode,
     UsesHelper,
     UsesPolicy,
+    UsesContainer,
+    HasOutgoingPeers,
     Drains,
 }
 

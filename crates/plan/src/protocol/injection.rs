@@ -88,7 +88,7 @@ pub enum EntryObservation {
         at: DateTime<Utc>,
         /// Whether the processes of the target ended before the helper reverted the fault.
         has_lost_target: bool,
-        figures: Option<FaultFigures>,
+        figures: Option<Box<FaultFigures>>,
     },
     /// Another client has changed the target since the fault was injected. That change is kept.
     TargetModified {

@@ -404,13 +404,19 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
     cluster.load_image(&toxiproxy::build()?)?;
     cluster.load_image(&operator_image::for_tests()?)?;
     load_images::load_all(cluster)?;
-    for build in [leaks::images::go, leaks::images::java, leaks::images::node] {
+    for build in [leaks::images::go, leaks::images::java, leaks::images::node, web_service::postgres_image] {
         cluster.load_image(&build()?)?;
     }
     workspace::binary("kubectl-soak")?;
     tools::debian("jq")?;
     let faketime = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
-    tools::install(&[(&faketime, "libfaketime")])?;
+    tools::install(&[
+        (&faketime, "libfaketime"),
+        ("/usr/bin/curl", "curl"),
+        ("/usr/bin/redis-cli", "redis-tools"),
+        ("/usr/sbin/nft", "nftables"),
+    ])?;
+    let psql = tools::debian_server("postgresql-client-15", "usr/lib/postgresql/15/bin/psql")?;
     Ok(vec![
         ("SOAK_TEST_CHROMIUM", text(&tools::debian("chromium")?)),
         ("SOAK_TEST_ETCD", text(&tools::path("etcd")?)),
@@ -421,6 +427,7 @@ fn environment(cluster: &Running) -> Result<Vec<(&'static str, String)>> {
         ("SOAK_TEST_KUBECONFIG", text(&cluster.kubeconfig)),
         ("SOAK_TEST_KUBECTL", text(&cluster.kubectl)),
         ("SOAK_TEST_PROMETHEUS", text(&tools::prometheus()?)),
+        ("SOAK_TEST_PSQL", text(&psql)),
         ("SOAK_TEST_VERSITYGW", text(&tools::path("versitygw")?)),
     ])
 }

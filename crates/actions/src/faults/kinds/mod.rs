@@ -7,7 +7,6 @@ pub(crate) mod dns;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod patch;
-mod peers;
 pub(crate) mod pod_kill;
 pub(crate) mod process;
 pub(crate) mod resource;

@@ -6,13 +6,13 @@ use kube::{Api, ResourceExt, api::DynamicObject};
 use crate::{
     ephemeral::{self, Target},
     faults::{
-        FaultContext, FaultKind, InjectionError, mechanisms::fill, object_client, object_ref, permissions_for,
-        require_permissions,
+        FaultContext, FaultKind, InjectionError,
+        mechanisms::{container, fill},
+        object_client, object_ref, permissions_for, require_permissions,
     },
 };
 use soak_api::{
     Reason,
-    records::digest,
     spec::fault::{VolumeFillFault, bytes},
     status::injection::{FillTask, JournalEntry, RevertAction},
 };
@@ -42,9 +42,8 @@ impl FaultKind for VolumeFillFault {
             })?;
             let volume = choose_volume(&target, self.volume.as_deref()).map_err(invalid)?;
             let remaining = self.remaining.as_deref().and_then(bytes).unwrap_or(0);
-            let id = digest(&ctx.injection.uid);
             let mut task = FillTask {
-                name: format!("soak-fill-{}-{index}", &id[id.len() - 8..]),
+                name: container::name(ctx, "soak-fill-", index),
                 container: target.spec.name.clone(),
                 volume: volume.to_owned(),
                 arguments: vec![

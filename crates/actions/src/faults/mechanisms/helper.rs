@@ -40,7 +40,7 @@ pub(crate) struct HelperRequest<'a> {
     pub(crate) arguments: Vec<String>,
     /// Whether there is nothing to revert.
     pub(crate) one_shot: bool,
-    /// Whether the fault changes the pod's network.
+    /// Whether the fault changes the pod's network, for which no container needs to run.
     pub(crate) changes_network: bool,
 }
 
@@ -67,9 +67,8 @@ pub(crate) async fn entry(
     check_exec_permission(ctx, &target).await?;
     let parsed_pod: Pod = to_pod(pod).map_err(|error| InjectionError::permanent(Reason::InfrastructureError, error))?;
     let title = target.display_name();
-    if request.changes_network && parsed_pod.spec.as_ref().and_then(|spec| spec.host_network) == Some(true) {
-        let message = format!("{title} uses the network of its node, so the fault would disconnect the node");
-        return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
+    if request.changes_network {
+        check_own_network(&parsed_pod, &title)?;
     }
     let temporary = |message: String| InjectionError::Temporary { reason: Reason::NoMatchingTarget, message };
     let node = parsed_pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
@@ -87,6 +86,7 @@ pub(crate) async fn entry(
         return Err(InjectionError::permanent(Reason::InvalidSpec, format!("{title} has no container {container}")));
     }
     let container_id = running_container_id(&parsed_pod, |name, _| name == container)
+        .or_else(|| request.changes_network.then(String::new))
         .ok_or_else(|| temporary(format!("container {container} of {title} is not running")))?;
     let pod_ref = ObjectRef {
         api_version: "v1".into(),
@@ -127,6 +127,22 @@ pub(crate) async fn network_entries(
         InjectionLimits::check_size(&entries)?;
     }
     Ok(entries)
+}
+
+/// Checks that a pod has a network, and that it isn't that of its node.
+pub(super) fn check_own_network(pod: &Pod, title: &str) -> Result<(), InjectionError> {
+    if pod.spec.as_ref().and_then(|spec| spec.host_network) == Some(true) {
+        let message = format!("{title} uses the network of its node, so the fault would disconnect the node");
+        return Err(InjectionError::permanent(Reason::DeniedByPolicy, message));
+    }
+    let has_network = pod.status.as_ref().is_some_and(|status| {
+        status.pod_ip.is_some() && !matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"))
+    });
+    if !has_network {
+        let message = format!("{title} has no network, because it is not running");
+        return Err(InjectionError::Temporary { reason: Reason::NoMatchingTarget, message });
+    }
+    Ok(())
 }
 
 fn to_pod(object: &DynamicObject) -> Result<Pod, String> {
@@ -250,7 +266,7 @@ async fn check_container(
     let pod = object.filter(|object| uid(object) == entry.target.uid).and_then(|object| to_pod(&object).ok());
     let is_running = |pod: &Pod| {
         pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref()) == Some(&task.node)
-            && running_container_id(pod, |_, id| id == task.container_id).is_some()
+            && (task.changes_network() || running_container_id(pod, |_, id| id == task.container_id).is_some())
     };
     if pod.as_ref().is_some_and(is_running) {
         return Ok(());
@@ -377,7 +393,7 @@ async fn try_revert(
             EntryObservation::HelperExited {
                 at: exited_at(pod).unwrap_or_else(clock::now),
                 has_lost_target,
-                figures: helper_pod::figures(pod),
+                figures: helper_pod::figures(pod).map(Box::new),
             }
         }
         Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {

@@ -90,6 +90,7 @@ fn find_shutdown(entry: &JournalEntry) -> Option<Shutdown<'_>> {
             Some(Shutdown::Signal(&task.container_id))
         }
         RevertAction::Helper(task) if is_pod && !task.one_shot => Some(Shutdown::Liveness(&task.container_id)),
+        RevertAction::Network(task) => Some(Shutdown::Liveness(&task.container_id)),
         RevertAction::Restore { .. } if is_workload => Some(Shutdown::Pods),
         RevertAction::Fields { fields, .. } => fields.iter().filter(|it| it.before != it.after).find_map(|field| {
             if is_pod {

@@ -19,7 +19,7 @@ mod volume_fill;
 pub use body::{Fault, FaultBody, FaultType};
 pub use delete::DeleteFault;
 pub use dns::DnsFault;
-pub use network::{NetworkFault, PartitionMode, PeerService};
+pub use network::{ConnectionFault, NetworkFault, PartitionMode, PeerService};
 pub use node::NodeFault;
 pub use patch::PatchFault;
 pub use pod_kill::PodKillFault;
@@ -47,8 +47,8 @@ macro_rules! fault_kinds {
             patch "patch" Patch(PatchFault);
             /// Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.
             process "process" Process(ProcessFault);
-            /// Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a
-            /// helper pod on the node.
+            /// Fault that cuts pods off from their peers, breaks their connections, or adds delay, loss or a limit of the bandwidth. The
+            /// default mode requires a helper pod on the node.
             network "network" Network(NetworkFault);
             /// Fault that lets the DNS lookups of pods time out. Requires a helper pod on the node.
             dns "dns" Dns(DnsFault);

@@ -1,4 +1,4 @@
-//! `network`: cuts pods off from their peers, or delays and drops the packets from them.
+//! `network`: cuts pods off from their peers, breaks their connections, or delays and drops the packets from them.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::KubeSchema;
@@ -6,7 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FaultLifetime, FaultSpec};
-use crate::{Duration, spec::selector};
+use crate::{
+    Duration,
+    spec::{selector, step::is_false},
+};
 
 /// Maximum delay, including its jitter.
 const MAX_DELAY: Duration = Duration::from_secs(60);
@@ -19,6 +22,19 @@ pub enum PartitionMode {
     Node,
     /// NetworkPolicy. The network plugin of the cluster must enforce policies.
     NetworkPolicy,
+    /// Rules in the network of the pod, which an ephemeral container with the capability `NET_ADMIN` adds. The namespace must allow that.
+    EphemeralContainer,
+}
+
+/// What happens to the connections with the peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ConnectionFault {
+    /// Packets are dropped in both directions, and flow again after the fault.
+    Stall,
+    /// Open TCP connections are reset, and new ones are refused.
+    Reset,
+    /// Open TCP connections go silent, and new ones work. The revert resets those that remain.
+    Dead,
 }
 
 /// Service whose addresses and pods are peers.
@@ -34,25 +50,38 @@ pub struct PeerService {
 }
 
 /// Fault that impairs the traffic of pods with their peers, or with all addresses if it names no peer. `delay`, `jitter`, `loss` and
-/// `bandwidth` apply to the packets that the pods receive. Without them, the fault drops the packets that the pods send, so connections
-/// time out in both directions.
+/// `bandwidth` apply to the packets that the pods receive. Without them or `connections`, the fault drops the packets that the pods send,
+/// so connections time out in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkFault {
     /// Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault
-    /// has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a
+    /// has `connections`, `delay`, `jitter`, `loss`, `bandwidth`, `outgoing`, `peerService`, `peerHosts` or `ports`. `EphemeralContainer`:
+    /// a container with only the capability `NET_ADMIN` adds that queue, without a helper on the node. `NetworkPolicy`: a
     /// NetworkPolicy, which the network plugin of the cluster must enforce. It can't isolate one of several pods with the same labels.
     #[serde(default)]
     pub mode: PartitionMode,
+    /// Way in which connections break. `Stall`: packets are dropped in both directions. `Reset`: open TCP connections are reset, and new
+    /// ones are refused. `Dead`: open TCP connections go silent until the revert resets them, and new ones work. Must not be set together
+    /// with `delay`, `jitter`, `loss` or `bandwidth`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections: Option<ConnectionFault>,
+    /// Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same
+    /// workload, and the connections that the pod accepts. Must not be set together with other peers.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub outgoing: bool,
+    /// Whether the cycle can succeed although the fault has affected no packet, as for a pod that calls nothing. The verdict then says so.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub allow_no_peers: bool,
     /// Label selector for peers in the target's namespace. It doesn't include the address of their Service, for which `peerService` exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "selector::schema")]
     pub peer_selector: Option<LabelSelector>,
-    /// Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Only for the mode `Node`.
+    /// Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Not for the mode `NetworkPolicy`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000))]
     pub peer_count: Option<u32>,
-    /// Service that is a peer, with the pods behind it.
+    /// Service that is a peer, with the pods behind it on all their ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer_service: Option<PeerService>,
     /// Host names of peers, such as `db.example.com`. They are resolved as in the target, when the fault starts.
@@ -64,7 +93,7 @@ pub struct NetworkFault {
     #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
     pub addresses: Vec<String>,
     /// IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together
-    /// with peers.
+    /// with peers other than `outgoing`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 64)))]
     pub except: Vec<String>,
@@ -89,7 +118,7 @@ pub struct NetworkFault {
 }
 
 impl NetworkFault {
-    /// Returns whether the fault affects all addresses.
+    /// Returns whether the fault names no peer, so that it affects all addresses.
     pub fn isolates(&self) -> bool {
         self.peer_selector.is_none()
             && self.peer_service.is_none()
@@ -97,18 +126,25 @@ impl NetworkFault {
             && self.addresses.is_empty()
     }
 
-    /// Returns the first field that neither routes nor a NetworkPolicy can express, so that the helper must queue packets.
-    pub fn queue_field(&self) -> Option<&'static str> {
-        let fields = [
+    /// Returns the first field that impairs packets.
+    pub fn impairment_field(&self) -> Option<&'static str> {
+        first_set([
             ("delay", self.delay.is_some()),
             ("jitter", self.jitter.is_some()),
             ("loss", self.loss.is_some()),
             ("bandwidth", self.bandwidth.is_some()),
+        ])
+    }
+
+    /// Returns the first field that neither routes nor a NetworkPolicy can express, so that the helper must queue packets.
+    pub fn queue_field(&self) -> Option<&'static str> {
+        self.impairment_field().or(first_set([
+            ("connections", self.connections.is_some()),
+            ("outgoing", self.outgoing),
             ("peerService", self.peer_service.is_some()),
             ("peerHosts", !self.peer_hosts.is_empty()),
             ("ports", !self.ports.is_empty()),
-        ];
-        fields.into_iter().find_map(|(name, is_set)| is_set.then_some(name))
+        ]))
     }
 
     /// Returns the share of `loss` from 0 to 1, or `None` if it is unset or invalid.
@@ -140,7 +176,17 @@ impl NetworkFault {
             (
                 self.mode == PartitionMode::NetworkPolicy,
                 self.queue_field()?,
-                "requires mode: Node, because a NetworkPolicy can't express it",
+                "requires mode: Node or EphemeralContainer, because a NetworkPolicy can't express it",
+            ),
+            (
+                self.connections.is_some() && self.impairment_field().is_some(),
+                "connections",
+                "must not be set together with delay, jitter, loss or bandwidth; use two faults",
+            ),
+            (
+                self.outgoing && !self.isolates(),
+                "outgoing",
+                "must not be set together with other peers; to spare some, use except or ports",
             ),
             (delay > MAX_DELAY, "delay", "must be at most 1m"),
             (jitter > delay, "jitter", "must be at most the delay"),
@@ -162,6 +208,10 @@ impl NetworkFault {
         ];
         problems.into_iter().find_map(|(is_found, field, problem)| is_found.then_some((field, problem)))
     }
+}
+
+fn first_set<const N: usize>(fields: [(&'static str, bool); N]) -> Option<&'static str> {
+    fields.into_iter().find_map(|(name, is_set)| is_set.then_some(name))
 }
 
 impl FaultSpec for NetworkFault {
@@ -208,6 +258,13 @@ mod tests {
                 None,
             ),
             (json!({"mode": "NetworkPolicy", "loss": "1%"}), Some("loss")),
+            (json!({"mode": "NetworkPolicy", "connections": "Reset"}), Some("connections")),
+            (
+                json!({"mode": "EphemeralContainer", "connections": "Dead", "outgoing": true, "except": ["10.0.0.1"]}),
+                None,
+            ),
+            (json!({"connections": "Stall", "delay": "1s"}), Some("connections")),
+            (json!({"outgoing": true, "peerHosts": ["db"]}), Some("outgoing")),
             (json!({"delay": "200m"}), Some("delay")),
             (json!({"jitter": "20ms"}), Some("jitter")),
             (json!({"loss": "0.1"}), Some("loss")),

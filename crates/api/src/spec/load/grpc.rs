@@ -65,7 +65,7 @@ pub struct GrpcRequest {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 17), inner(length(max = 32)))]
     pub expected_status: Vec<String>,
-    /// String that a response must contain as JSON without spaces.
+    /// String that a response must contain as JSON without spaces. Write all field names as in the `.proto` file, or all in lowerCamelCase.
     #[schemars(length(min = 1, max = 4096))]
     pub body_contains: Option<String>,
 }

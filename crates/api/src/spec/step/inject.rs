@@ -30,6 +30,10 @@ impl InjectStep {
     pub const REVERTED_AT: &str = "revertedAt";
     /// Name of the output that says whether the condition in `effect` became true, and whether a `network` fault saw a packet.
     pub const HAD_EFFECT: &str = "hadEffect";
+    /// Name of the output that says how the fault has done less than its spec says.
+    pub const SHORTFALL: &str = "shortfall";
+    /// Name of the output with the peers that a `network` fault has affected.
+    pub const PEERS: &str = "peers";
     /// Name of the output with the time from the start to the end of the fault.
     pub const ACTIVE_SECONDS: &str = "activeSeconds";
     /// Name of the output with the number of faults that an entry with an `interval` has injected.

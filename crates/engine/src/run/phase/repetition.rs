@@ -50,6 +50,7 @@ pub(super) fn combine(step: &mut StepStatus, now: DateTime<Utc>) {
     if has_earlier_fault && step.stop_requested_at.is_some() {
         // The end of the phase can come before the effect.
         step.outputs.remove(InjectStep::HAD_EFFECT);
+        step.outputs.remove(InjectStep::SHORTFALL);
     }
     add(step, &mut repetitions);
     if step.state == StepState::Failed {

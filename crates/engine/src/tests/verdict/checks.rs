@@ -435,6 +435,22 @@ fn faults_explain_failures_and_need_their_effect() {
 }
 
 #[test]
+fn verdict_says_how_fault_fell_short() {
+    let fault = json!({"name": "slow", "inject": {"template": {}}});
+    for (had_effect, verdict) in [(true, RunPhase::Succeeded), (false, RunPhase::Inconclusive)] {
+        let world = World::new(merge(spec_with_steps(json!([fault])), json!({"cycles": 3})));
+        let status = execute_with(world, |cycle, _| match cycle {
+            2 => returning(
+                json!({"injectedAt": "2027-01-15T08:00:00Z", "hadEffect": had_effect, "shortfall": "it ended early"}),
+            ),
+            _ => returning(json!({"injectedAt": "2027-01-15T08:00:00Z"})),
+        });
+        assert_eq!(status.phase, verdict);
+        assert!(status.message.contains("/slow in 1 of 3 cycles: it ended early"), "{}", status.message);
+    }
+}
+
+#[test]
 fn named_baseline_needs_metric() {
     let criteria = merge(check(json!({"statistic": "Change", "max": "1%"})), json!({"baseline": {"run": "a"}}));
     let (plan, earlier) = (parse(spec(1, criteria)).unwrap(), SummaryRecord::default());

@@ -4,11 +4,11 @@
 
 use std::{collections::BTreeMap, fs, io};
 
-use super::{
+use super::tracker::Snapshot;
+use crate::{
+    ephemeral::target::Process,
     sockets::{self, Socket},
-    tracker::Snapshot,
 };
-use crate::ephemeral::target::Process;
 use soak_api::text;
 
 /// Maximum number of descriptors of a process that are read. They stand for all others.

@@ -2,7 +2,8 @@
 
 use std::net::Ipv4Addr;
 
-use super::{Trackers, http, sockets, tracker::Snapshot};
+use super::{Trackers, http, tracker::Snapshot};
+use crate::sockets;
 use soak_api::{
     checkpoint::{GapCause, Resource},
     spec::monitor::Gauges,

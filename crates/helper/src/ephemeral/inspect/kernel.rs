@@ -7,10 +7,10 @@ use std::{fs, io};
 use super::{
     Trackers,
     descriptors::{self, Descriptors},
-    sockets,
     tracker::Snapshot,
 };
 use crate::ephemeral::target::Process;
+use crate::sockets;
 use soak_api::{
     checkpoint::{GapCause, Resource},
     text,

@@ -11,7 +11,6 @@ mod kernel;
 mod protocol;
 mod runtimes;
 mod schedule;
-mod sockets;
 mod tracker;
 
 use std::{

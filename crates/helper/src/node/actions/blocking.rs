@@ -10,7 +10,7 @@ use crate::node::{
     network::{open_pod_network, run_in_network},
     partition::{self, Blockade},
     prefix::{Prefix, routes},
-    process_scope::{ProcessScope, list_processes},
+    process_scope::ProcessScope,
     resolv,
 };
 
@@ -113,8 +113,7 @@ fn require_network(task: &NodeTask<'_>) -> io::Result<File> {
 
 /// Returns the DNS servers of the container.
 fn name_servers(task: &NodeTask<'_>) -> io::Result<Vec<IpAddr>> {
-    let pid = list_processes(task.proc, task.container())?.first().copied();
-    resolv::read_servers(task.proc, pid.ok_or_else(|| io::Error::other("the container has no processes"))?)
+    resolv::read_servers(task.proc, task.process_in_pod()?.ok_or_else(|| io::Error::other("the pod has no processes"))?)
 }
 
 fn add_routes(task: &NodeTask<'_>, blockade: Blockade) -> io::Result<ActionState> {
@@ -125,7 +124,7 @@ fn add_routes(task: &NodeTask<'_>, blockade: Blockade) -> io::Result<ActionState
         if partition::read_state(table).await?.contains_all(&blockade) {
             return Ok(ActionState::Done(format!("routes: {}", blockade.routes.len())));
         }
-        Err(io::Error::other("the kernel did not store the routing rules; the node needs Linux 4.17 or later"))
+        Err(io::Error::other("the kernel of the node lacks routing rules with several tables, or with ports"))
     })
 }
 

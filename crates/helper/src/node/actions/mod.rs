@@ -33,7 +33,7 @@ pub enum HelperAction {
     Cut(Cut),
     /// Block the traffic of the pod to its DNS servers.
     Dns(Dns),
-    /// Delay and drop the packets that the pod receives from its peers.
+    /// Delay and drop the packets of the pod's peers, or break its connections.
     Shape(Shape),
     /// Use CPU and memory within the limits of the container.
     Pressure(Pressure),
@@ -132,6 +132,15 @@ impl NodeTask<'_> {
         let mut pids = list_processes(self.proc, self.container())?;
         pids.retain(|pid| !is_stressor(self.proc, *pid));
         Ok(pids.into_iter().min_by_key(|pid| start_time(self.proc, *pid).unwrap_or(u64::MAX)))
+    }
+
+    /// Returns a process whose files say how the pod resolves names. If the container doesn't run, any other one will do.
+    fn process_in_pod(&self) -> io::Result<Option<u32>> {
+        if let Some(pid) = self.first_process()? {
+            return Ok(Some(pid));
+        }
+        let pids = list_processes(self.proc, ProcessScope::Pod(self.pod))?;
+        Ok(pids.into_iter().max_by_key(|pid| start_time(self.proc, *pid)))
     }
 
     /// Returns the live processes of the container, or of the pod if the fault changes its network.

@@ -9,19 +9,20 @@ use crate::node::{
     pressure::{Pressure, is_stressor},
     process_scope::{ProcessScope, list_processes},
     resolv::Resolver,
-    shape::{self, Shape},
+    shape::{self, Capacity, Shape},
 };
 
 impl Action for Shape {
     fn inject(&self, task: &NodeTask<'_>) -> io::Result<ActionState> {
-        let Some((network, pid)) = open_pod_network(task.proc, task.pod)?.zip(task.first_process()?) else {
+        let Some((network, pid)) = open_pod_network(task.proc, task.pod)?.zip(task.process_in_pod()?) else {
             return Ok(ActionState::TargetMissing);
         };
         let shape = self.clone();
         let key = task.key.to_owned();
         let until = task.until;
         let resolver = Resolver::read(task.proc, pid);
-        let background = run_in_network(network, async move || shape.start(&key, &resolver, until).await)?;
+        let background =
+            run_in_network(network, async move || shape.start(&key, &resolver, Capacity::ON_NODE, || until).await)?;
         task.background.replace(Some(background));
         Ok(ActionState::Done("packets are queued".into()))
     }

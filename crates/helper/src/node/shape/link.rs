@@ -8,15 +8,13 @@ use std::{
 use clap::Args;
 use fastrand::Rng;
 
-use super::queue::{MAX_PACKETS, Packet};
+use super::{packet::Packet, queue::Capacity};
 use soak_api::status::injection::FaultFigures;
 
 /// Time for which a packet can wait for bandwidth, as in the buffer of a router. Further ones are dropped.
 const BUFFER_TIME: Duration = Duration::from_millis(100);
 /// Number of bytes that this buffer holds at least, so that a slow link lets a burst pass.
 const MIN_BUFFER_BYTES: f64 = 32_768.0;
-/// Maximum size of all packets that the kernel holds. Further ones are dropped.
-const MAX_BYTES: u64 = 32 << 20;
 
 /// Properties of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Args)]
@@ -37,6 +35,7 @@ pub struct Impairment {
 
 pub(super) struct Link {
     impairment: Impairment,
+    capacity: Capacity,
     random: Rng,
     /// Packets with the times at which they arrive, in both of their orders.
     held: VecDeque<(Packet, Instant)>,
@@ -49,9 +48,10 @@ pub(super) struct Link {
 }
 
 impl Link {
-    pub(super) fn new(impairment: Impairment, random: Rng) -> Self {
+    pub(super) fn new(impairment: Impairment, capacity: Capacity, random: Rng) -> Self {
         Self {
             impairment,
+            capacity,
             random,
             held: VecDeque::new(),
             held_bytes: 0,
@@ -64,7 +64,8 @@ impl Link {
 
     /// Takes a packet. Returns false if it must be dropped.
     pub(super) fn add(&mut self, packet: Packet, now: Instant) -> bool {
-        let is_full = self.held.len() >= MAX_PACKETS as usize || self.held_bytes >= MAX_BYTES;
+        let is_full =
+            self.held.len() >= self.capacity.packets as usize || self.held_bytes >= self.capacity.bytes.into();
         let arrival = (!is_full && self.random.f64() >= self.impairment.loss).then(|| self.send(packet, now)).flatten();
         self.packets += 1;
         let Some(arrival) = arrival else {
@@ -130,10 +131,10 @@ mod tests {
 
     /// Sends 10,000 packets of 1,000 bytes, and returns the time at which each accepted one was sent and at which it arrives.
     fn send(impairment: Impairment, gap: Duration) -> Vec<(Duration, Duration)> {
-        let (mut link, start) = (Link::new(impairment, Rng::with_seed(1)), Instant::now());
+        let (mut link, start) = (Link::new(impairment, Capacity::ON_NODE, Rng::with_seed(1)), Instant::now());
         let send = |id| {
             link.take_arrived(start + gap * id);
-            let is_held = link.add(Packet { id, bytes: 1_000 }, start + gap * id);
+            let is_held = link.add(Packet { id, bytes: 1_000, is_own: false }, start + gap * id);
             is_held.then(|| (gap * id, link.held.back().unwrap().1 - start))
         };
         let times: Vec<_> = (0..10_000).filter_map(send).collect();

@@ -1,36 +1,50 @@
-//! Delays and drops the packets that a pod receives from its peers. The kernel hands them to a queue, so this needs no netem.
+//! Delays and drops the packets of a pod's peers, and breaks its connections. The kernel hands the packets to a queue, so this needs no netem.
 //!
 //! This folder may use the network of a pod, and its name servers.
 
+mod expressions;
+mod forward;
 mod link;
 mod netlink;
+mod packet;
 mod queue;
+mod reset;
 mod table;
+mod traffic;
 
-use std::{
-    fmt, io,
-    str::FromStr,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, fmt, io, str::FromStr};
 
-use chrono::{DateTime, Utc};
-use clap::Args;
+use chrono::{DateTime, TimeDelta, Utc};
+use clap::{Args, ValueEnum};
 
 use crate::{
     Prefix,
     node::{background::Background, partition::table_id, resolv::Resolver},
+    sockets,
 };
+use forward::Forwarder;
 use link::Link;
+use packet::Connection;
 use queue::Queue;
-use soak_api::status::injection::FaultFigures;
-use table::{Table, Traffic};
+use table::{Rules, Table};
+use traffic::{ClientPorts, Traffic};
 
 pub use link::Impairment;
+pub(crate) use queue::Capacity;
 
-/// Maximum time until the queue notices that it must stop.
-const IDLE_TIME: Duration = Duration::from_millis(50);
-/// Maximum number of packets that are read before others are accepted.
-const MAX_BURST: usize = 64;
+/// Time that the rules need after the end of a fault, to reset its dead connections.
+const RESET_TIME: TimeDelta = TimeDelta::seconds(2);
+/// Variable in which the kubelet passes the address of the Kubernetes API to each container.
+const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
+
+/// Way in which TCP connections break.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Break {
+    /// Open connections are reset, and new ones are refused.
+    Reset,
+    /// Open connections go silent until they are reset at the end, and new ones work.
+    Dead,
+}
 
 /// Arguments of the action.
 #[derive(Clone, Debug, PartialEq, Args)]
@@ -44,6 +58,12 @@ pub struct Shape {
     /// Whether the packets to the peers are affected too.
     #[arg(long)]
     pub both_directions: bool,
+    /// Whether only the TCP connections that the pod opens are affected, except those for DNS and the Kubernetes API.
+    #[arg(long)]
+    pub outgoing: bool,
+    /// Way in which connections break. The impairment is then ignored.
+    #[arg(long = "break")]
+    pub breaks: Option<Break>,
     #[command(flatten)]
     pub impairment: Impairment,
 }
@@ -86,45 +106,59 @@ pub(crate) fn is_active(key: &str) -> io::Result<bool> {
 }
 
 impl Shape {
-    /// Starts the fault in the network of this thread. It ends at `until` at the latest.
-    pub(crate) async fn start(self, key: &str, resolver: &Resolver, until: DateTime<Utc>) -> io::Result<Background> {
-        let mut traffic = Traffic { peers: [].into(), except: self.except, includes_sent: self.both_directions, until };
-        for Peer { host, ports } in self.peers {
-            let ranges = match host.parse() {
-                Ok(range) => vec![range],
-                Err(_) => resolver.resolve(&host).await?.into_iter().map(Prefix::from).collect(),
-            };
-            traffic.peers.extend(ranges.into_iter().map(|range| (range, ports.clone())));
-        }
-        let Impairment { loss, bits_per_second, .. } = self.impairment;
+    /// Starts the fault in the network of this thread. `until` returns its latest end, and is called after names are resolved.
+    pub(crate) async fn start(
+        self,
+        key: &str,
+        resolver: &Resolver,
+        capacity: Capacity,
+        until: impl FnOnce() -> DateTime<Utc>,
+    ) -> io::Result<Background> {
+        let traffic = self.resolve(resolver).await?;
+        let Self { breaks, impairment, both_directions, .. } = self;
         let number = 0x8000 | u16::try_from(table_id(key) & 0x7fff).unwrap_or(0);
-        let queue = Queue::open(number, loss > 0.0 || bits_per_second.is_some()).map_err(|error| {
-            io::Error::other(format!("the kernel of the node lacks the module nfnetlink_queue: {error}"))
-        })?;
-        let table = Table::create(&table_name(key), number, &traffic)?;
-        let link = Link::new(self.impairment, fastrand::Rng::new());
-        Background::start(move |is_stopping| forward(&table, &queue, link, is_stopping))
+        let splits = impairment.loss > 0.0 || impairment.bits_per_second.is_some();
+        let queue = Queue::open(number, splits, capacity).map_err(table::lacks("the module nfnetlink_queue"))?;
+        let extra = if breaks == Some(Break::Dead) { RESET_TIME } else { TimeDelta::zero() };
+        let until = until().checked_add_signed(extra).unwrap_or(DateTime::<Utc>::MAX_UTC);
+        let includes_sent = both_directions || breaks.is_some();
+        let table =
+            Table::create(&table_name(key), &Rules { traffic: &traffic, queue: number, includes_sent, breaks, until })?;
+        let open = if breaks.is_some() { open_connections(&traffic) } else { Vec::new() };
+        if breaks == Some(Break::Dead) {
+            table.add_dead(&open)?;
+        }
+        let forwarder = Forwarder::new(table, queue, sockets::client_ports());
+        Background::start(move |is_stopping| match breaks {
+            None => forwarder.impair(Link::new(impairment, capacity, fastrand::Rng::new()), is_stopping),
+            Some(Break::Reset) => forwarder.refuse(open, is_stopping),
+            Some(Break::Dead) => forwarder.silence(open, is_stopping),
+        })
+    }
+
+    async fn resolve(&self, resolver: &Resolver) -> io::Result<Traffic> {
+        let ranges = async |host: &str| match host.parse() {
+            Ok(range) => Ok(vec![range]),
+            Err(_) => resolver.resolve(host).await.map(|all| all.into_iter().map(Prefix::from).collect()),
+        };
+        let mut traffic = Traffic { peers: BTreeSet::new(), except: self.except.clone(), outgoing: None };
+        for Peer { host, ports } in &self.peers {
+            traffic.peers.extend(ranges(host).await?.into_iter().map(|range| (range, ports.clone())));
+        }
+        if self.outgoing {
+            // A leader that can't renew its lease exits by design.
+            if let Ok(host) = std::env::var(API_HOST) {
+                traffic.except.extend(ranges(&host).await?);
+            }
+            let range = sockets::client_ports();
+            let servers = sockets::servers().iter().map(|it| it.local.port()).filter(|it| range.contains(it)).collect();
+            traffic.outgoing = Some(ClientPorts { range, servers });
+        }
+        Ok(traffic)
     }
 }
 
-/// Passes packets through the link until the fault must end. Then accepts those that are left.
-fn forward(table: &Table, queue: &Queue, mut link: Link, is_stopping: &dyn Fn() -> bool) -> io::Result<FaultFigures> {
-    while !is_stopping() {
-        queue.wait(
-            link.next_arrival().map_or(IDLE_TIME, |at| at.saturating_duration_since(Instant::now()).min(IDLE_TIME)),
-        )?;
-        for _ in 0..MAX_BURST {
-            let Some(packet) = queue.receive()? else { break };
-            if !link.add(packet, Instant::now()) {
-                queue.drop_packet(packet.id)?;
-            }
-        }
-        link.take_arrived(Instant::now()).map_or(Ok(()), |packet| queue.accept_until(packet.id))?;
-    }
-    link.last_held().map_or(Ok(()), |packet| queue.accept_until(packet.id))?;
-    table.stop_queueing()?;
-    while let Some(packet) = queue.receive()? {
-        queue.accept_until(packet.id)?;
-    }
-    Ok(link.figures())
+fn open_connections(traffic: &Traffic) -> Vec<Connection> {
+    let all = sockets::connections().map(|socket| Connection { local: socket.local, remote: socket.remote });
+    all.filter(|connection| traffic.contains(*connection)).collect()
 }

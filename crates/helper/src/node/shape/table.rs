@@ -3,49 +3,52 @@
 //! The table belongs to its socket, so the kernel removes it if the helper is killed. Its first rule compares the time, so the fault also
 //! ends if the helper is frozen.
 
-use std::{collections::BTreeSet, io, net::IpAddr};
+use std::{collections::BTreeSet, io};
 
 use chrono::{DateTime, Utc};
-use ipnet::IpNet;
 use netlink_packet_netfilter::{
     NetfilterProtoFamily::{Inet, Unspec},
     nftables::{
-        Bitwise, ChainAttribute, ChainMessage, Cmp, DataAttribute, Expressions, Hook, HookNumber, Immediate,
-        InetHookNumber, Meta, MetaKey, NfTablesMessage, Operator, Payload, Register, RuleAttribute, RuleMessage,
-        TableAttribute, TableFlags, TableMessage, Verdict, VerdictAttribute,
+        ChainAttribute, ChainMessage, DataAttribute, Expressions, Hook, HookNumber, InetHookNumber, ListAttribute,
+        NfTablesMessage, RuleAttribute, RuleMessage, SetAttribute, SetElementAttribute, SetElementList,
+        SetElementMessage, SetMessage, TableAttribute, TableFlags, TableMessage,
     },
     none::ControlMessage,
 };
-use rtnetlink::packet_core::{DefaultNla, NLM_F_APPEND, NLM_F_CREATE};
+use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE};
 use rustix::io::Errno;
 
-use super::netlink::{Messages, Socket};
-use crate::Prefix;
+use super::{
+    Break,
+    expressions::{self as is, Condition, End},
+    netlink::{Messages, Socket},
+    packet::{Connection, Direction},
+    traffic::Traffic,
+};
+use crate::node::dns;
 
 /// Number of the subsystem in a batch.
 const NFTABLES: u16 = 10;
 /// Maximum number of changes in a batch, which must fit into the buffer of the socket.
 const MAX_BATCH: usize = 128;
-/// The loopback device always has index 1.
-const LOOPBACK: u32 = 1;
-/// Bases of offsets in a packet.
-const NETWORK_HEADER: u32 = 1;
-const TRANSPORT_HEADER: u32 = 2;
 const QUEUE_CHAIN: &str = "queue";
+/// Set with the ports of the dead connections.
+const DEAD_SET: &str = "dead";
+/// Priorities of the hooks. A packet that the queue accepts continues with the next hook.
+const QUEUE_PRIORITY: u32 = 0;
+const REJECT_PRIORITY: u32 = 1;
+/// Mark of the packets that helpers send themselves. They pass the queue, so their socket is closed before it can swallow the answer.
+pub(super) const OWN_MARK: u32 = 0x1000_0000;
+/// Mark with which the queue requests a reset.
+pub(super) const RESET_MARK: u32 = 0x1000_0001;
 
-/// Traffic that goes to the queue.
-pub(super) struct Traffic {
-    /// Addresses with their ports. No port stands for all traffic.
-    pub(super) peers: BTreeSet<(Prefix, Vec<u16>)>,
-    pub(super) except: Vec<Prefix>,
+/// Content of a table.
+pub(super) struct Rules<'a> {
+    pub(super) traffic: &'a Traffic,
+    pub(super) queue: u16,
     pub(super) includes_sent: bool,
+    pub(super) breaks: Option<Break>,
     pub(super) until: DateTime<Utc>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Direction {
-    Received,
-    Sent,
 }
 
 pub(super) struct Table {
@@ -74,47 +77,67 @@ pub(super) fn exists(name: &str) -> io::Result<bool> {
     }
 }
 
+/// Returns a function that explains why the kernel has refused a part of a fault.
+pub(super) fn lacks(part: &'static str) -> impl Fn(io::Error) -> io::Error {
+    move |error| {
+        if error.kind() == io::ErrorKind::PermissionDenied {
+            return io::Error::other(format!(
+                "the helper lacks the capability NET_ADMIN, or a policy denies it: {error}"
+            ));
+        }
+        io::Error::other(format!("the kernel of the node lacks {part}: {error}"))
+    }
+}
+
 impl Table {
     /// Creates the table. No packet is affected until all of it exists.
-    pub(super) fn create(name: &str, queue: u16, traffic: &Traffic) -> io::Result<Self> {
-        let needs = |feature: &'static str| {
-            move |error: io::Error| io::Error::other(format!("the kernel of the node lacks {feature}: {error}"))
+    pub(super) fn create(name: &str, rules: &Rules<'_>) -> io::Result<Self> {
+        let this = Self { socket: Socket::open().map_err(lacks("the module nfnetlink"))?, name: name.into() };
+        this.create_empty()?;
+        let selection = if rules.breaks == Some(Break::Dead) {
+            this.commit([this.dead_set()]).map_err(lacks("sets of nftables"))?;
+            is::has_ports_in(DEAD_SET)
+        } else {
+            Condition::new()
         };
-        let this = Self { socket: Socket::open().map_err(needs("netfilter"))?, name: name.into() };
-        let attributes = vec![TableAttribute::Name(name.into()), TableAttribute::Flags(TableFlags::Owner)];
-        this.commit([NfTablesMessage::NewTable(TableMessage { attributes }), this.chain(QUEUE_CHAIN, None)])
-            .map_err(needs("nftables of Linux 5.12 or later"))?;
-        let add_queue = |expression| this.commit([this.rule(QUEUE_CHAIN, vec![expression])]);
-        add_queue(native_queue(queue))
-            .or_else(|_| add_queue(xtables_queue(queue)))
-            .map_err(needs("the module nft_queue, or nft_compat with xt_NFQUEUE"))?;
-        let directions =
-            [Direction::Received, Direction::Sent].into_iter().take(1 + usize::from(traffic.includes_sent));
-        let (mut changes, mut hooks) = (Vec::new(), Vec::new());
-        let port_lists: Vec<&Vec<u16>> =
-            traffic.peers.iter().map(|(_, ports)| ports).collect::<BTreeSet<_>>().into_iter().collect();
-        for (index, ports) in port_lists.iter().enumerate() {
-            changes.extend(this.ports_chain(&format!("ports{index}"), ports));
-        }
+        let add_queue = |queue| this.commit([this.rule(QUEUE_CHAIN, selection.clone(), queue)]);
+        add_queue(is::native_queue(rules.queue))
+            .or_else(|_| add_queue(is::xtables_queue(rules.queue)))
+            .map_err(lacks("the module nft_queue, or nft_compat with xt_NFQUEUE"))?;
+        let directions: &[Direction] =
+            if rules.includes_sent { &[Direction::Received, Direction::Sent] } else { &[Direction::Received] };
+        let mut changes = Vec::new();
+        let mut hooks = Vec::new();
         for direction in directions {
-            let chain = format!("{direction:?}");
-            changes.push(this.chain(&chain, None));
-            let excluded = [is_after(traffic.until), is_loopback(direction)].into_iter();
-            let excluded = excluded.chain(traffic.except.iter().map(|prefix| has_peer(direction, *prefix)));
-            changes.extend(
-                excluded.map(|condition| this.rule(&chain, [condition, vec![verdict(Verdict::Return, None)]].concat())),
-            );
-            for (prefix, ports) in &traffic.peers {
-                let ports = format!("ports{}", port_lists.partition_point(|it| *it < ports));
-                changes.push(this.rule(&chain, [has_peer(direction, *prefix), vec![jump(&ports)]].concat()));
+            if rules.breaks.is_some() {
+                this.commit(this.reject_hook(*direction)).map_err(lacks("the module nft_reject_inet"))?;
             }
-            let hook = format!("{chain}Hook");
-            hooks.extend([this.chain(&hook, Some(direction)), this.rule(&hook, vec![jump(&chain)])]);
+            let (chain, hook) = (format!("{direction:?}"), format!("{direction:?}Hook"));
+            changes.extend(this.selection_chains(&chain, *direction, rules));
+            hooks.push(this.hook(&hook, *direction, QUEUE_PRIORITY));
+            hooks.push(this.rule(&hook, Condition::new(), is::jump(&chain)));
         }
         let committed =
             changes.chunks(MAX_BATCH).chain([&hooks[..]]).try_for_each(|batch| this.commit(batch.iter().cloned()));
         committed.map_err(|error| io::Error::other(format!("failed to create the rules of nftables: {error}")))?;
         Ok(this)
+    }
+
+    fn create_empty(&self) -> io::Result<()> {
+        let name = TableAttribute::Name(self.name.clone());
+        let attributes = vec![name.clone(), TableAttribute::Flags(TableFlags::Owner)];
+        let Err(error) = self.commit([NfTablesMessage::NewTable(TableMessage { attributes }), self.chain(QUEUE_CHAIN)])
+        else {
+            return Ok(());
+        };
+        // One batch adds and deletes an ordinary table, so it can't remain.
+        let ordinary = TableMessage { attributes: vec![name] };
+        let has_tables =
+            self.commit([NfTablesMessage::NewTable(ordinary.clone()), NfTablesMessage::DeleteTable(ordinary)]);
+        Err(match has_tables {
+            Ok(()) => lacks("tables of nftables that belong to a process, which Linux 5.12 has added")(error),
+            Err(error) => lacks("the module nf_tables with the family inet")(error),
+        })
     }
 
     /// Sends no further packets to the queue. Removing the table would drop those that it holds.
@@ -123,132 +146,122 @@ impl Table {
         self.commit([NfTablesMessage::DeleteRule(RuleMessage { attributes })])
     }
 
+    /// Sends the packets of connections to the queue of a fault with dead connections.
+    pub(super) fn add_dead(&self, connections: &[Connection]) -> io::Result<()> {
+        let add = |part| self.commit([NfTablesMessage::NewSetElement(self.dead_elements(part))]);
+        connections.chunks(MAX_BATCH).try_for_each(add)
+    }
+
+    pub(super) fn remove_dead(&self, connection: Connection) -> io::Result<()> {
+        self.commit([NfTablesMessage::DeleteSetElement(self.dead_elements(&[connection]))])
+    }
+
     fn commit(&self, changes: impl IntoIterator<Item = NfTablesMessage>) -> io::Result<()> {
         let mut batch = Messages::default();
         batch.add(Unspec, NFTABLES, 0, ControlMessage::BatchBegin);
         for change in changes {
-            let flags = if matches!(change, NfTablesMessage::DeleteRule(_)) { 0 } else { NLM_F_CREATE | NLM_F_APPEND };
-            batch.add(Inet, 0, flags, change);
+            let deletes = matches!(
+                change,
+                NfTablesMessage::DeleteRule(_) | NfTablesMessage::DeleteTable(_) | NfTablesMessage::DeleteSetElement(_)
+            );
+            batch.add(Inet, 0, if deletes { 0 } else { NLM_F_CREATE | NLM_F_APPEND }, change);
         }
         batch.add(Unspec, NFTABLES, 0, ControlMessage::BatchEnd);
         self.socket.request(&batch)
     }
 
-    /// Returns a chain that queues the packets that have one of the ports at either end.
-    fn ports_chain(&self, name: &str, ports: &[u16]) -> Vec<NfTablesMessage> {
-        let has_port = |port: &u16| {
-            [0, 2].map(|offset| vec![load(TRANSPORT_HEADER, offset, 2), compare(Operator::Equal, &port.to_be_bytes())])
-        };
-        let conditions = ports.iter().flat_map(has_port).chain(ports.is_empty().then(Vec::new));
-        let rules = conditions.map(|condition| self.rule(name, [condition, vec![jump(QUEUE_CHAIN)]].concat()));
-        [self.chain(name, None)].into_iter().chain(rules).collect()
+    /// Returns the chain that selects the traffic of one direction, after the chains for its ports.
+    fn selection_chains(&self, chain: &str, direction: Direction, rules: &Rules<'_>) -> Vec<NfTablesMessage> {
+        let peers = &rules.traffic.peers;
+        let port_lists: Vec<&Vec<u16>> =
+            peers.iter().map(|(_, ports)| ports).collect::<BTreeSet<_>>().into_iter().collect();
+        let mut changes = Vec::new();
+        for (index, ports) in port_lists.iter().enumerate() {
+            changes.extend(self.ports_chain(&format!("{chain}Ports{index}"), direction, ports));
+        }
+        changes.push(self.chain(chain));
+        changes.extend(exceptions(direction, rules).into_iter().map(|it| self.rule(chain, it, is::leave_chain())));
+        for (prefix, ports) in peers {
+            let ports = format!("{chain}Ports{}", port_lists.partition_point(|it| *it < ports));
+            changes.push(self.rule(chain, is::has_peer(direction, *prefix), is::jump(&ports)));
+        }
+        changes
     }
 
-    fn chain(&self, name: &str, hook: Option<Direction>) -> NfTablesMessage {
-        let mut attributes = vec![ChainAttribute::Table(self.name.clone()), ChainAttribute::Name(name.into())];
-        if let Some(direction) = hook {
-            let number =
-                if direction == Direction::Received { InetHookNumber::LocalIn } else { InetHookNumber::LocalOut };
-            let hook = vec![Hook::Number(HookNumber::Inet(number)), Hook::Priority(0)];
-            attributes.extend([ChainAttribute::Hook(hook), ChainAttribute::Type("filter".into())]);
+    /// Returns a chain that queues the packets that have one of the ports at either end.
+    fn ports_chain(&self, name: &str, direction: Direction, ports: &[u16]) -> Vec<NfTablesMessage> {
+        let has_port = |port: &u16| [End::Local, End::Remote].map(|end| is::has_port(direction, end, *port));
+        let conditions = ports.iter().flat_map(has_port).chain(ports.is_empty().then(Condition::new));
+        let rules = conditions.map(|condition| self.rule(name, condition, is::jump(QUEUE_CHAIN)));
+        [self.chain(name)].into_iter().chain(rules).collect()
+    }
+
+    fn reject_hook(&self, direction: Direction) -> [NfTablesMessage; 2] {
+        let name = format!("{direction:?}Reject");
+        [
+            self.hook(&name, direction, REJECT_PRIORITY),
+            self.rule(&name, is::has_mark(RESET_MARK), is::reject_with_reset()),
+        ]
+    }
+
+    fn dead_set(&self) -> NfTablesMessage {
+        let (table, name) = (SetAttribute::Table(self.name.clone()), SetAttribute::Name(DEAD_SET.into()));
+        NfTablesMessage::NewSet(SetMessage {
+            attributes: vec![table, name, SetAttribute::KeyLen(4), SetAttribute::Id(1)],
+        })
+    }
+
+    /// Returns the ports of each connection in the orders of both directions.
+    fn dead_elements(&self, connections: &[Connection]) -> SetElementMessage {
+        let orders = |it: &Connection| [[it.local.port(), it.remote.port()], [it.remote.port(), it.local.port()]];
+        let element = |ports: [u16; 2]| {
+            let key = DataAttribute::Value(ports.map(u16::to_be_bytes).concat());
+            ListAttribute::Element(vec![SetElementAttribute::Key(key)])
+        };
+        let elements = SetElementList::Elements(connections.iter().flat_map(orders).map(element).collect());
+        SetElementMessage {
+            attributes: vec![SetElementList::Table(self.name.clone()), SetElementList::Set(DEAD_SET.into()), elements],
         }
+    }
+
+    fn chain(&self, name: &str) -> NfTablesMessage {
+        let attributes = vec![ChainAttribute::Table(self.name.clone()), ChainAttribute::Name(name.into())];
         NfTablesMessage::NewChain(ChainMessage { attributes })
     }
 
-    fn rule(&self, chain: &str, expressions: Vec<Expressions>) -> NfTablesMessage {
-        let expressions = RuleAttribute::Expressions(expressions.into_iter().map(Into::into).collect());
+    fn hook(&self, name: &str, direction: Direction, priority: u32) -> NfTablesMessage {
+        let number = if direction == Direction::Received { InetHookNumber::LocalIn } else { InetHookNumber::LocalOut };
+        let attributes = vec![
+            ChainAttribute::Table(self.name.clone()),
+            ChainAttribute::Name(name.into()),
+            ChainAttribute::Hook(vec![Hook::Number(HookNumber::Inet(number)), Hook::Priority(priority)]),
+            ChainAttribute::Type("filter".into()),
+        ];
+        NfTablesMessage::NewChain(ChainMessage { attributes })
+    }
+
+    fn rule(&self, chain: &str, condition: Condition, action: Expressions) -> NfTablesMessage {
+        let expressions = RuleAttribute::Expressions(condition.into_iter().chain([action]).map(Into::into).collect());
         NfTablesMessage::NewRule(RuleMessage {
             attributes: vec![RuleAttribute::Table(self.name.clone()), RuleAttribute::Chain(chain.into()), expressions],
         })
     }
 }
 
-fn is_after(time: DateTime<Utc>) -> Vec<Expressions> {
-    // Source and destination register, the conversion to the order of the network, and the sizes.
-    let to_big_endian = other("byteorder", [1_u32, 1, 1, 8, 8].map(|it| it.to_be_bytes().to_vec()));
-    let nanoseconds = time.timestamp_nanos_opt().unwrap_or(i64::MAX);
-    vec![meta(MetaKey::TimeNs), to_big_endian, compare(Operator::GreaterThan, &nanoseconds.to_be_bytes())]
-}
-
-fn is_loopback(direction: Direction) -> Vec<Expressions> {
-    let device = if direction == Direction::Received { MetaKey::Iif } else { MetaKey::Oif };
-    vec![meta(device), compare(Operator::Equal, &LOOPBACK.to_ne_bytes())]
-}
-
-fn has_peer(direction: Direction, Prefix { address, length }: Prefix) -> Vec<Expressions> {
-    let bytes = |address: IpAddr| match address {
-        IpAddr::V4(v4) => v4.octets().to_vec(),
-        IpAddr::V6(v6) => v6.octets().to_vec(),
-    };
-    // The destination follows the source in both headers.
-    let (family, source, size) = if address.is_ipv4() { (2_u8, 12, 4) } else { (10, 8, 16) };
-    let mask = IpNet::new(address, length).map_or(address, |range| range.netmask());
-    let masked = Expressions::Bitwise(vec![
-        Bitwise::SourceRegister(Register::Reg1),
-        Bitwise::DestinationRegister(Register::Reg1),
-        Bitwise::Length(size),
-        Bitwise::Mask(DataAttribute::Value(bytes(mask))),
-        Bitwise::Xor(DataAttribute::Value(vec![0; size as usize])),
-    ]);
-    let peer = load(NETWORK_HEADER, if direction == Direction::Received { source } else { source + size }, size);
-    vec![
-        meta(MetaKey::Nfproto),
-        compare(Operator::Equal, &[family]),
-        peer,
-        masked,
-        compare(Operator::Equal, &bytes(address)),
-    ]
-}
-
-/// Returns the expression `queue` for one queue, which lets packets pass if the queue doesn't exist.
-fn native_queue(number: u16) -> Expressions {
-    other("queue", [number, 1, 1].map(|it| it.to_be_bytes().to_vec()))
-}
-
-/// Returns revision 3 of the target `NFQUEUE`, with the same settings.
-fn xtables_queue(number: u16) -> Expressions {
-    other(
-        "target",
-        [b"NFQUEUE\0".to_vec(), 3_u32.to_be_bytes().to_vec(), [number, 1, 1, 0].map(u16::to_ne_bytes).concat()],
-    )
-}
-
-/// Returns an expression whose attributes are numbered from 1.
-fn other(name: &str, values: impl IntoIterator<Item = Vec<u8>>) -> Expressions {
-    let attributes = (1..).zip(values).map(|(kind, value)| DefaultNla::new(kind, value)).collect();
-    Expressions::Other { expression_type: name.into(), attributes }
-}
-
-fn meta(key: MetaKey) -> Expressions {
-    Expressions::Meta(vec![Meta::DestinationRegister(Register::Reg1), Meta::Key(key)])
-}
-
-fn load(base: u32, offset: u32, length: u32) -> Expressions {
-    Expressions::Payload(vec![
-        Payload::DestinationRegister(Register::Reg1),
-        Payload::Base(base),
-        Payload::Offset(offset),
-        Payload::Len(length),
-    ])
-}
-
-fn compare(operator: Operator, value: &[u8]) -> Expressions {
-    Expressions::Cmp(vec![
-        Cmp::SourceRegister(Register::Reg1),
-        Cmp::Op(operator),
-        Cmp::Data(DataAttribute::Value(value.into())),
-    ])
-}
-
-fn jump(chain: &str) -> Expressions {
-    verdict(Verdict::Jump, Some(chain))
-}
-
-fn verdict(code: Verdict, chain: Option<&str>) -> Expressions {
-    let attributes =
-        [VerdictAttribute::Code(code)].into_iter().chain(chain.map(|name| VerdictAttribute::Chain(name.into())));
-    Expressions::Immediate(vec![
-        Immediate::DestinationRegister(Register::Verdict),
-        Immediate::Data(DataAttribute::Verdict(attributes.collect())),
-    ])
+/// Returns the conditions of the packets that pass, whatever their peer is.
+fn exceptions(direction: Direction, rules: &Rules<'_>) -> Vec<Condition> {
+    let Traffic { except, outgoing, .. } = rules.traffic;
+    let mut all = vec![is::is_after(rules.until), is::is_loopback(direction)];
+    // A packet that a service mesh has redirected to its proxy still has its first device.
+    let loopback = ["127.0.0.0/8", "::1"].into_iter().filter_map(|range| range.parse().ok());
+    all.extend(loopback.chain(except.iter().copied()).map(|range| is::has_peer(direction, range)));
+    if outgoing.is_some() || rules.breaks.is_some() {
+        all.push(is::is_not_tcp());
+    }
+    if let Some(ports) = outgoing {
+        all.push(is::has_port(direction, End::Remote, dns::PORT));
+        all.extend(is::has_local_port_outside(direction, &ports.range));
+        all.extend(ports.servers.iter().map(|port| is::has_port(direction, End::Local, *port)));
+    }
+    all
 }

@@ -1,5 +1,6 @@
 //! Diagnosis of runs that don't start. It changes nothing in the cluster, and needs no working operator.
 
+mod network;
 mod operator;
 
 use std::{
@@ -119,6 +120,7 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
             checks.push(("nodes", check_nodes(cluster).await));
             checks.push(("quotas", check_quotas(cluster).await));
             checks.push(("admission", check_admission(cluster).await));
+            checks.push(("network", Box::pin(network::check(cluster, &runs)).await));
             checks.push(("runs", Ok(check_runs(&runs))));
             if run.is_none() {
                 checks.push(("schedules", check_schedules(cluster).await));

@@ -39,6 +39,13 @@ async fn find_operators(cluster: &Cluster) -> Result<Vec<Deployment>, ClusterErr
     Ok(operators)
 }
 
+/// Returns whether an operator of the namespace is known to have a command-line argument.
+pub(super) async fn has_argument(cluster: &Cluster, argument: &str) -> bool {
+    let operators = find_operators(cluster).await.unwrap_or_default();
+    let containers = operators.iter().filter_map(pod_spec).flat_map(|spec| &spec.containers);
+    containers.flat_map(|it| it.args.iter().flatten()).any(|it| it == argument)
+}
+
 /// Checks that workers and helpers can pull the operator's image, if its registry is private.
 pub(super) async fn check_pull_secrets(cluster: &Cluster) -> Findings {
     let [operator] = &find_operators(cluster).await?[..] else { return Ok(Vec::new()) };

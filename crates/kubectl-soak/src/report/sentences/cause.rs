@@ -97,7 +97,9 @@ pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
     let is_explained = EXPLAINED.contains(&verdict.reason)
         && (verdict.reason != Reason::InfrastructureError || report.cycles.succeeded == 0);
     let explanation = match verdict.phase {
-        RunPhase::Succeeded if report.cycles.completed > 0 => sentence(&describe_success(report)),
+        RunPhase::Succeeded if report.cycles.completed > 0 => {
+            with_clause(&describe_success(report), super::shortfalls::clauses(run).next())
+        }
         RunPhase::Failed if is_explained => problems(report, run)
             .into_iter()
             .next()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     cause,
     comparison::{self, has_changed},
-    drifts, format, load_periods, load_results, verdict,
+    drifts, format, load_periods, load_results, shortfalls, verdict,
 };
 use crate::report::{
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report, has_succeeded},
@@ -26,6 +26,9 @@ pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.is_of_monitor());
     let sentences = |all: Vec<(_, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
     found.extend(sentences(leaks).chain(verdict::missing_faults(report).take(MAX_FINDINGS)));
+    // The first sentence of a success has the first one.
+    let shortfalls = shortfalls::clauses(run).skip(has_succeeded(report).into());
+    found.extend(shortfalls.map(|clause| cause::sentence(&clause)).take(MAX_FINDINGS));
     found.extend(kills(run).take(MAX_FINDINGS));
     found.extend(load_periods::findings(report, run).into_iter().take(MAX_FINDINGS));
     found.extend(load_results::findings(report).into_iter().take(MAX_FINDINGS));

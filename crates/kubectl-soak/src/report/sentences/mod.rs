@@ -14,6 +14,7 @@ pub mod format;
 mod load_periods;
 mod load_results;
 mod log_lines;
+mod shortfalls;
 pub mod verdict;
 
 use super::{document::Report, records::RunRecords};

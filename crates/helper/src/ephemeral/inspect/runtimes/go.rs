@@ -5,10 +5,10 @@ use std::{collections::BTreeMap, fs::File, io, net::SocketAddr, os::unix::fs::Fi
 use soak_pprof::Frame;
 
 use super::{
-    super::{descriptors, http, protocol::Config, sockets, tracker::Snapshot},
+    super::{descriptors, http, protocol::Config, tracker::Snapshot},
     Heap, site_name,
 };
-use crate::ephemeral::target::Process;
+use crate::{ephemeral::target::Process, sockets};
 
 const GOROUTINES: &str = "/debug/pprof/goroutine";
 /// Maximum number of ports that are tried.

@@ -19,12 +19,12 @@ use tokio_tungstenite::{
 };
 
 use super::{
-    super::{descriptors, http, protocol::Config, sockets::Socket, tracker::Snapshot},
+    super::{descriptors, http, protocol::Config, tracker::Snapshot},
     Heap, Obstacle,
     signal::Opener,
     v8,
 };
-use crate::ephemeral::target::Process;
+use crate::{ephemeral::target::Process, sockets::Socket};
 
 /// Port of the debugger unless an option names another one.
 const DEFAULT_PORT: u16 = 9_229;

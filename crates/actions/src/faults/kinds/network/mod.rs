@@ -1,4 +1,10 @@
-//! `network`: cuts or impairs the connections of pods to their peers.
+//! `network`: cuts, breaks or impairs the connections of pods to their peers.
+//!
+//! This folder may use the mechanisms of faults.
+
+mod neighbors;
+mod outcome;
+mod service;
 
 use std::collections::BTreeSet;
 
@@ -9,17 +15,24 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::peers::behind_service;
 use crate::faults::{
     FaultContext, FaultKind, InjectionError,
-    mechanisms::{helper, network_policy},
+    mechanisms::{helper, network_container, network_policy},
     object_client, parse_selector,
     selection::{addresses, parse_ranges},
 };
-use soak_api::{Reason, spec::fault::NetworkFault, status::injection::JournalEntry};
+use neighbors::Neighbors;
+use service::behind_service;
+use soak_api::{
+    Reason,
+    spec::fault::{ConnectionFault, NetworkFault, PartitionMode},
+    status::injection::JournalEntry,
+};
 use soak_helper::Peer;
 use soak_net::cluster::{error::ApiFailure, kinds::uid, object::is_path_segment, pages::Pages};
 use soak_plan::injection::NetworkMechanism;
+
+pub(crate) use outcome::explain_figures;
 
 /// Maximum number of pods that match the peer selector.
 const MAX_PEERS: usize = 1_000;
@@ -39,8 +52,8 @@ fn trim_pod(pod: DynamicObject) -> Option<DynamicObject> {
     })
 }
 
-/// Returns the running pods that the peer selector matches, without the targets.
-pub(crate) async fn select_peers(
+/// Returns the running pods that the peer selector matches. The targets are spared, unless there are no other peers.
+async fn select_peers(
     ctx: &FaultContext<'_>,
     fault: &NetworkFault,
     targets: &[DynamicObject],
@@ -54,22 +67,55 @@ pub(crate) async fn select_peers(
     while let Some(page) = pages.next().await.map_err(ApiFailure::from)? {
         pods.extend(page.into_iter().filter_map(trim_pod));
     }
-    pods.retain(|pod| targets.iter().all(|target| uid(target) != uid(pod)));
+    let is_target = |pod: &DynamicObject| targets.iter().any(|target| uid(target) == uid(pod));
+    let matches_only_targets = !pods.is_empty() && pods.iter().all(is_target);
+    if !matches_only_targets || targets.len() == 1 || fault.mode == PartitionMode::NetworkPolicy {
+        pods.retain(|pod| !is_target(pod));
+    }
     if let Some(count) = fault.peer_count {
         let names = pods.iter().filter_map(|pod| pod.meta().name.clone()).collect();
         let selected = soak_plan::injection::choose(ctx.seed, names, usize::try_from(count).unwrap_or(usize::MAX));
         pods.retain(|pod| selected.contains(&pod.name_any()));
     }
     if pods.is_empty() {
+        let except = if matches_only_targets { ", except the targets" } else { "" };
         return Err(InjectionError::Temporary {
             reason: Reason::NoMatchingTarget,
-            message: format!("no running pod in namespace {} matches the peer selector `{selector}`", target.namespace),
+            message: format!(
+                "no running pod in namespace {} matches the peer selector `{selector}`{except}",
+                target.namespace
+            ),
         });
     }
     Ok(pods)
 }
 
-/// Returns the command-line arguments for the helper.
+/// Returns the command-line arguments of the helper or the ephemeral container, without the name of the action that has a queue.
+async fn arguments(
+    ctx: &FaultContext<'_>,
+    fault: &NetworkFault,
+    targets: &[DynamicObject],
+    peers: &[DynamicObject],
+) -> Result<Vec<String>, InjectionError> {
+    let Some(first) = targets.first().filter(|_| NetworkMechanism::of(fault) != NetworkMechanism::Routes) else {
+        return helper_arguments(fault, peers);
+    };
+    let target = object_client(ctx, first).await?;
+    let others = match &fault.peer_service {
+        Some(service) => behind_service(ctx, service, &target.namespace, &fault.ports).await?,
+        None => Vec::new(),
+    };
+    let mut arguments = queue_arguments(fault, peers, others)?;
+    if fault.outgoing {
+        let neighbors = Neighbors::read(&target.client, &target.namespace).await?;
+        let own: BTreeSet<&String> = targets.iter().flat_map(|target| neighbors.own_addresses(target)).collect();
+        arguments.push("--outgoing".into());
+        arguments.extend(own.into_iter().map(|address| format!("--except={address}")));
+    }
+    Ok(arguments)
+}
+
+/// Returns the command-line arguments for a helper that adds routes.
 fn helper_arguments(fault: &NetworkFault, peers: &[DynamicObject]) -> Result<Vec<String>, InjectionError> {
     let mut arguments = vec!["cut".to_owned()];
     if fault.isolates() {
@@ -95,8 +141,7 @@ fn queue_arguments(
     let named = parse_ranges("spec.network.addresses", &fault.addresses)?.into_iter().chain(fault.peer_hosts.clone());
     let hosts = pods.iter().flat_map(addresses).chain(named).chain(everything);
     let peers: BTreeSet<Peer> = hosts.map(|host| Peer { host, ports: fault.ports.clone() }).chain(others).collect();
-    let mut arguments = vec!["shape".to_owned()];
-    arguments.extend(peers.iter().map(|peer| format!("--peer={peer}")));
+    let mut arguments: Vec<String> = peers.iter().map(|peer| format!("--peer={peer}")).collect();
     arguments
         .extend(parse_ranges("spec.network.except", &fault.except)?.iter().map(|range| format!("--except={range}")));
     let milliseconds =
@@ -107,8 +152,11 @@ fn queue_arguments(
         fault.loss_share().map(|share| format!("--loss={share}")),
         fault.bits_per_second().map(|rate| format!("--bits-per-second={rate}")),
     ];
-    if impairments.iter().all(Option::is_none) {
-        arguments.extend(["--loss=1", "--both-directions"].map(String::from));
+    match fault.connections {
+        Some(ConnectionFault::Reset) => arguments.push("--break=reset".into()),
+        Some(ConnectionFault::Dead) => arguments.push("--break=dead".into()),
+        None if fault.impairment_field().is_some() => {}
+        None | Some(ConnectionFault::Stall) => arguments.extend(["--loss=1", "--both-directions"].map(String::from)),
     }
     arguments.extend(impairments.into_iter().flatten());
     Ok(arguments)
@@ -121,20 +169,15 @@ impl FaultKind for NetworkFault {
         targets: &[DynamicObject],
     ) -> Result<Vec<JournalEntry>, InjectionError> {
         let peers = select_peers(ctx, self, targets).await?;
-        let arguments = match NetworkMechanism::of(self) {
-            NetworkMechanism::NetworkPolicy => return network_policy::entries(ctx, self, targets, &peers).await,
-            NetworkMechanism::Routes => helper_arguments(self, &peers)?,
+        let arguments = arguments(ctx, self, targets, &peers);
+        match NetworkMechanism::of(self) {
+            NetworkMechanism::NetworkPolicy => network_policy::entries(ctx, self, targets, &peers).await,
+            NetworkMechanism::Routes => helper::network_entries(ctx, targets, &arguments.await?).await,
             NetworkMechanism::Queue => {
-                let others = match self.peer_service.as_ref().zip(targets.first()) {
-                    Some((service, first)) => {
-                        behind_service(ctx, service, &object_client(ctx, first).await?.namespace, &self.ports).await?
-                    }
-                    None => Vec::new(),
-                };
-                queue_arguments(self, &peers, others)?
+                helper::network_entries(ctx, targets, &[vec!["shape".into()], arguments.await?].concat()).await
             }
-        };
-        helper::network_entries(ctx, targets, &arguments).await
+            NetworkMechanism::QueueInPod => network_container::entries(ctx, targets, &arguments.await?).await,
+        }
     }
 }
 
@@ -143,6 +186,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::faults::tests::with_fault;
 
     fn pod(name: &str, status: &Value) -> DynamicObject {
         serde_json::from_value(json!({"metadata": {"name": name}, "status": status})).unwrap()
@@ -162,6 +206,22 @@ mod tests {
         };
         let arguments = helper_arguments(&fault, &peers).unwrap().join(" ");
         assert_eq!(arguments, "cut --address 10.0.0.7 --address 10.0.0.8 --address 10.1.0.0/16 --address fd00::7");
+    }
+
+    #[tokio::test]
+    async fn targets_are_peers_only_if_no_other_pod_matches() {
+        let member = |name: &str| json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "uid": name}, "status": {"podIP": "10.0.0.1"}});
+        let network = json!({"peerSelector": {"matchLabels": {"app": "db"}}, "delay": "1s"});
+        let fault: NetworkFault = serde_json::from_value(network.clone()).unwrap();
+        for (targets, expected) in [(&["a", "b"][..], &["c"][..]), (&["a", "b", "c"], &["a", "b", "c"])] {
+            let targets: Vec<DynamicObject> =
+                targets.iter().map(|it| serde_json::from_value(member(it)).unwrap()).collect();
+            let spec = json!({"target": {"name": "a"}, "network": network});
+            let list = json!({"metadata": {}, "items": (["a", "b", "c"].map(member))});
+            let peers =
+                with_fault(spec, move |_| list.clone(), async |ctx| select_peers(ctx, &fault, &targets).await).await;
+            assert_eq!(peers.unwrap().iter().map(ResourceExt::name_any).collect::<Vec<_>>(), expected);
+        }
     }
 
     #[test]

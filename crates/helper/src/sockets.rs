@@ -4,6 +4,7 @@ use std::{
     fs::File,
     io::{BufRead, BufReader},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    ops::RangeInclusive,
 };
 
 /// States of TCP, in the order of their numbers.
@@ -22,20 +23,24 @@ const STATES: [&str; 12] = [
     "CLOSING",
 ];
 const LISTEN: usize = 10;
+/// States in which a connection has a peer that knows it: `ESTABLISHED`, `FIN_WAIT1`, `CLOSE_WAIT` and `LAST_ACK`.
+const CONNECTED: [usize; 4] = [1, 4, 8, 9];
+/// Ports from which Linux chooses those of clients by default.
+const DEFAULT_CLIENT_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Protocol {
+pub(crate) enum Protocol {
     Tcp,
     Udp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Socket {
+pub(crate) struct Socket {
     protocol: Protocol,
-    pub(super) local: SocketAddr,
-    remote: SocketAddr,
+    pub(crate) local: SocketAddr,
+    pub(crate) remote: SocketAddr,
     state: usize,
-    pub(super) inode: u64,
+    pub(crate) inode: u64,
 }
 
 impl Socket {
@@ -48,7 +53,7 @@ impl Socket {
     }
 
     /// Returns the peer and the state. The clients of a server have many addresses, so its port stands for them.
-    pub(super) fn describe(&self, server_ports: &[u16]) -> String {
+    pub(crate) fn describe(&self, server_ports: &[u16]) -> String {
         let state = STATES.get(self.state).unwrap_or(&"");
         match self.protocol {
             Protocol::Udp if self.remote.port() == 0 => "UDP without a peer".into(),
@@ -62,13 +67,13 @@ impl Socket {
     }
 
     /// Returns the address of the server to which the socket is connected.
-    pub(super) fn peer(&self, server_ports: &[u16]) -> Option<IpAddr> {
+    pub(crate) fn peer(&self, server_ports: &[u16]) -> Option<IpAddr> {
         let is_accepted = self.protocol == Protocol::Tcp && server_ports.contains(&self.local.port());
         if is_accepted || self.remote.port() == 0 { None } else { Some(self.remote.ip()) }
     }
 
     /// Returns the address at which a process of the pod reaches this server.
-    pub(super) fn address(&self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         let is_any = self.local.ip().is_unspecified();
         if is_any { (Ipv4Addr::LOCALHOST, self.local.port()).into() } else { self.local }
     }
@@ -89,24 +94,38 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
 /// Returns the sockets of a protocol, in one list for each version of IP. The kernel writes a table while it is read.
 fn tables(protocol: Protocol) -> impl Iterator<Item = impl Iterator<Item = Socket>> {
     let names = if protocol == Protocol::Tcp { ["tcp", "tcp6"] } else { ["udp", "udp6"] };
-    let files = names.into_iter().filter_map(|name| File::open(format!("/proc/self/net/{name}")).ok());
+    let files = names.into_iter().filter_map(|name| File::open(format!("/proc/thread-self/net/{name}")).ok());
     files.map(move |file| {
         BufReader::new(file).lines().map_while(Result::ok).filter_map(move |it| Socket::parse(protocol, &it))
     })
 }
 
-pub(super) fn all() -> impl Iterator<Item = Socket> {
+pub(crate) fn all() -> impl Iterator<Item = Socket> {
     tables(Protocol::Tcp).chain(tables(Protocol::Udp)).flatten()
 }
 
 /// Returns the sockets that accept connections. They come first in their tables.
-pub(super) fn servers() -> Vec<Socket> {
+pub(crate) fn servers() -> Vec<Socket> {
     tables(Protocol::Tcp).flat_map(|table| table.take_while(|socket| socket.state == LISTEN)).collect()
 }
 
+/// Returns the open TCP connections.
+pub(crate) fn connections() -> impl Iterator<Item = Socket> {
+    tables(Protocol::Tcp).flatten().filter(|socket| CONNECTED.contains(&socket.state))
+}
+
+/// Returns the local ports that the kernel gives to connections that the pod opens.
+pub(crate) fn client_ports() -> RangeInclusive<u16> {
+    read_client_ports().unwrap_or(DEFAULT_CLIENT_PORTS)
+}
+
 /// Returns the number of local ports for connections to one peer.
-pub(super) fn local_ports() -> Option<f64> {
+pub(crate) fn local_ports() -> Option<f64> {
+    read_client_ports().map(|range| f64::from(*range.end()) - f64::from(*range.start()) + 1.0)
+}
+
+fn read_client_ports() -> Option<RangeInclusive<u16>> {
     let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok()?;
     let (low, high) = range.trim().split_once('\t')?;
-    Some(high.parse::<f64>().ok()? - low.parse::<f64>().ok()? + 1.0)
+    Some(low.parse().ok()?..=high.parse().ok()?)
 }
