@@ -59,6 +59,64 @@ spec:
                 items:
                   description: Fault that can be selected at random.
                   properties:
+                    clients:
+                      description: Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+                      nullable: true
+                      properties:
+                        behavior:
+                          description: 'Behavior of the clients. `Abort`: half leave right after the request, and half after the first byte of the response. `ConnectAndClose`: they close without a byte. `Burst`: they send all requests at once. `UnknownPaths`: each one requests another path that doesn''t exist.'
+                          enum:
+                          - Abort
+                          - ConnectAndClose
+                          - Burst
+                          - UnknownPaths
+                          type: string
+                        count:
+                          description: Number of clients for each pod, from 1 to 10,000, or to 500 for a burst. Defaults to 100 for `Burst`, to 500 for `UnknownPaths`, and otherwise to 300.
+                          maximum: 10000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        https:
+                          description: Whether the clients use HTTPS without verifying the certificate. Only without `load`, which has its own settings.
+                          type: boolean
+                        load:
+                          description: Name of a built-in load of the run, whose requests, credentials and pod template the clients use. They send only the requests with `GET` or `HEAD`, unless `request` names another one.
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        loadSpec:
+                          description: Fields of the load, as in `spec.loads` of a run, without `name`. An `inject` step sets them from `load`.
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        path:
+                          description: Path that the clients request with `GET`, such as `/items/1`, instead of the requests of a load.
+                          maxLength: 2048
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        port:
+                          description: Port of the pod. Defaults to the only TCP port of its application, or to the one with the name `http` or the number in the URL.
+                          maximum: 65535.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        rate:
+                          description: Number of clients per second, from 1 to 500. The dose can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
+                          maximum: 500.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        request:
+                          description: Name of the only request of `load` that the clients send.
+                          maxLength: 256
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - behavior
+                      type: object
                     delete:
                       description: Fault that deletes objects of any kind, and can create them again.
                       nullable: true
@@ -87,7 +145,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     network:
-                      description: Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
+                      description: Fault that cuts pods off from their peers, breaks their connections, or adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
                       nullable: true
                       properties:
                         addresses:
@@ -98,9 +156,20 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        allowNoPeers:
+                          description: Whether the cycle can succeed although the fault has affected no packet, as for a pod that calls nothing. The verdict then says so.
+                          type: boolean
                         bandwidth:
                           description: Highest rate at which packets arrive, in `kbit`, `Mbit` or `Gbit` per second, such as `8Mbit`.
                           maxLength: 16
+                          nullable: true
+                          type: string
+                        connections:
+                          description: Effect on the connections with the peers.
+                          enum:
+                          - Stall
+                          - Reset
+                          - Dead
                           nullable: true
                           type: string
                         delay:
@@ -112,7 +181,7 @@ spec:
                           - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                             rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                         except:
-                          description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers.
+                          description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers other than `outgoing`.
                           items:
                             maxLength: 64
                             minLength: 1
@@ -137,16 +206,21 @@ spec:
                           enum:
                           - Node
                           - NetworkPolicy
+                          - EphemeralContainer
                           type: string
                         mode:
                           default: Node
-                          description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
+                          description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `connections`, `delay`, `jitter`, `loss`, `bandwidth`, `outgoing`, `peerService`, `peerHosts` or `ports`. `EphemeralContainer`: a container with only the capability `NET_ADMIN` adds that queue, without a helper on the node. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
                           enum:
                           - Node
                           - NetworkPolicy
+                          - EphemeralContainer
                           type: string
+                        outgoing:
+                          description: Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
+                          type: boolean
                         peerCount:
-                          description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Only for the mode `Node`.
+                          description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Not for the mode `NetworkPolicy`.
                           maximum: 1000.0
                           minimum: 1.0
                           nullable: true
@@ -200,7 +274,7 @@ spec:
                               type: object
                           type: object
                         peerService:
-                          description: Service that is a peer, with the pods behind it.
+                          description: Service that is a peer, with the pods behind it on all their ports.
                           nullable: true
                           properties:
                             name:
@@ -876,14 +950,72 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource
-                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
+                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, clients, dns, toxiproxy, stress, volumeFill, node, resource
+                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.clients), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
                 maxItems: 16
                 minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              clients:
+                description: Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+                nullable: true
+                properties:
+                  behavior:
+                    description: 'Behavior of the clients. `Abort`: half leave right after the request, and half after the first byte of the response. `ConnectAndClose`: they close without a byte. `Burst`: they send all requests at once. `UnknownPaths`: each one requests another path that doesn''t exist.'
+                    enum:
+                    - Abort
+                    - ConnectAndClose
+                    - Burst
+                    - UnknownPaths
+                    type: string
+                  count:
+                    description: Number of clients for each pod, from 1 to 10,000, or to 500 for a burst. Defaults to 100 for `Burst`, to 500 for `UnknownPaths`, and otherwise to 300.
+                    maximum: 10000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  https:
+                    description: Whether the clients use HTTPS without verifying the certificate. Only without `load`, which has its own settings.
+                    type: boolean
+                  load:
+                    description: Name of a built-in load of the run, whose requests, credentials and pod template the clients use. They send only the requests with `GET` or `HEAD`, unless `request` names another one.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  loadSpec:
+                    description: Fields of the load, as in `spec.loads` of a run, without `name`. An `inject` step sets them from `load`.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  path:
+                    description: Path that the clients request with `GET`, such as `/items/1`, instead of the requests of a load.
+                    maxLength: 2048
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  port:
+                    description: Port of the pod. Defaults to the only TCP port of its application, or to the one with the name `http` or the number in the URL.
+                    maximum: 65535.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  rate:
+                    description: Number of clients per second, from 1 to 500. The dose can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
+                    maximum: 500.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  request:
+                    description: Name of the only request of `load` that the clients send.
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
+                    type: string
+                required:
+                - behavior
+                type: object
               delete:
                 description: Fault that deletes objects of any kind, and can create them again.
                 nullable: true
@@ -909,7 +1041,7 @@ spec:
                 description: Whether to only select the targets and validate the fault. `status.preview` then lists the targets.
                 type: boolean
               duration:
-                description: Time for which the fault is active. Required for all faults that are reverted. `podKill`, `delete` without `restore`, and `process` with a signal other than `SIGSTOP` ignore it.
+                description: Time for which the fault is active. Required for all faults that are reverted. `podKill`, `clients`, `delete` without `restore`, and `process` with a signal other than `SIGSTOP` ignore it.
                 maxLength: 32
                 nullable: true
                 type: string
@@ -1240,7 +1372,7 @@ spec:
                 - name
                 type: object
               network:
-                description: Fault that cuts pods off from their peers, or that adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
+                description: Fault that cuts pods off from their peers, breaks their connections, or adds delay, loss or a limit of the bandwidth. The default mode requires a helper pod on the node.
                 nullable: true
                 properties:
                   addresses:
@@ -1251,9 +1383,20 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                  allowNoPeers:
+                    description: Whether the cycle can succeed although the fault has affected no packet, as for a pod that calls nothing. The verdict then says so.
+                    type: boolean
                   bandwidth:
                     description: Highest rate at which packets arrive, in `kbit`, `Mbit` or `Gbit` per second, such as `8Mbit`.
                     maxLength: 16
+                    nullable: true
+                    type: string
+                  connections:
+                    description: Effect on the connections with the peers.
+                    enum:
+                    - Stall
+                    - Reset
+                    - Dead
                     nullable: true
                     type: string
                   delay:
@@ -1265,7 +1408,7 @@ spec:
                     - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                       rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                   except:
-                    description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers.
+                    description: IP addresses and CIDR ranges that the fault doesn't affect, such as the address of the node for probes. Must not be set together with peers other than `outgoing`.
                     items:
                       maxLength: 64
                       minLength: 1
@@ -1290,16 +1433,21 @@ spec:
                     enum:
                     - Node
                     - NetworkPolicy
+                    - EphemeralContainer
                     type: string
                   mode:
                     default: Node
-                    description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `delay`, `jitter`, `loss`, `bandwidth`, `peerService`, `peerHosts` or `ports`. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
+                    description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `connections`, `delay`, `jitter`, `loss`, `bandwidth`, `outgoing`, `peerService`, `peerHosts` or `ports`. `EphemeralContainer`: a container with only the capability `NET_ADMIN` adds that queue, without a helper on the node. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
                     enum:
                     - Node
                     - NetworkPolicy
+                    - EphemeralContainer
                     type: string
+                  outgoing:
+                    description: Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
+                    type: boolean
                   peerCount:
-                    description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Only for the mode `Node`.
+                    description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Not for the mode `NetworkPolicy`.
                     maximum: 1000.0
                     minimum: 1.0
                     nullable: true
@@ -1353,7 +1501,7 @@ spec:
                         type: object
                     type: object
                   peerService:
-                    description: Service that is a peer, with the pods behind it.
+                    description: Service that is a peer, with the pods behind it on all their ports.
                     nullable: true
                     properties:
                       name:
@@ -1447,6 +1595,54 @@ spec:
                 description: 'Deprecated: use alternatives.'
                 items:
                   properties:
+                    clients:
+                      nullable: true
+                      properties:
+                        behavior:
+                          enum:
+                          - Abort
+                          - ConnectAndClose
+                          - Burst
+                          - UnknownPaths
+                          type: string
+                        count:
+                          maximum: 10000.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        https:
+                          type: boolean
+                        load:
+                          maxLength: 128
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        loadSpec:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        path:
+                          maxLength: 2048
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        port:
+                          maximum: 65535.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        rate:
+                          maximum: 500.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
+                        request:
+                          maxLength: 256
+                          minLength: 1
+                          nullable: true
+                          type: string
+                      required:
+                      - behavior
+                      type: object
                     delete:
                       nullable: true
                       properties:
@@ -1479,8 +1675,17 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        allowNoPeers:
+                          type: boolean
                         bandwidth:
                           maxLength: 16
+                          nullable: true
+                          type: string
+                        connections:
+                          enum:
+                          - Stall
+                          - Reset
+                          - Dead
                           nullable: true
                           type: string
                         delay:
@@ -1512,13 +1717,17 @@ spec:
                           enum:
                           - Node
                           - NetworkPolicy
+                          - EphemeralContainer
                           type: string
                         mode:
                           default: Node
                           enum:
                           - Node
                           - NetworkPolicy
+                          - EphemeralContainer
                           type: string
+                        outgoing:
+                          type: boolean
                         peerCount:
                           maximum: 1000.0
                           minimum: 1.0
@@ -2132,8 +2341,8 @@ spec:
                   - name
                   type: object
                   x-kubernetes-validations:
-                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource
-                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
+                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, clients, dns, toxiproxy, stress, volumeFill, node, resource
+                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.clients), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
                 maxItems: 16
                 minItems: 1
                 type: array
@@ -2214,6 +2423,12 @@ spec:
                 description: Criteria for the recovery of the system. `status.timeToRecover` is the time from the start of the fault until the recovery. The time after the fault is the difference between `status.revertedAt` and `status.recoveredAt`. If unset, the injection ends when the fault is reverted.
                 nullable: true
                 properties:
+                  load:
+                    description: Name of a load of the run that must be as healthy as before the first fault, for 5s, while each target is ready. Only for the template of an `inject` step. Dead connections last until then.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
                   objectRef:
                     description: Object that shows whether the system is healthy. Requires `successCondition`.
                     nullable: true
@@ -2506,7 +2721,7 @@ spec:
                     nullable: true
                     type: string
                   timeout:
-                    description: Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m.
+                    description: Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m, and to 90s for `load`.
                     maxLength: 32
                     nullable: true
                     type: string
@@ -2521,8 +2736,8 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: either probe or both objectRef and successCondition are required
-                  rule: (has(self.objectRef) || has(self.resource)) == (has(self.successCondition) || has(self.until)) && ((has(self.objectRef) || has(self.resource)) || has(self.probe))
+                - message: either probe or both objectRef and successCondition are required, or load
+                  rule: (has(self.objectRef) || has(self.resource)) == (has(self.successCondition) || has(self.until)) && ((has(self.objectRef) || has(self.resource)) || has(self.probe) || has(self.load))
               resource:
                 description: Fault that creates an object, such as a Chaos Mesh experiment, and deletes it when the fault ends.
                 nullable: true
@@ -3080,8 +3295,8 @@ spec:
             - serviceAccountName
             type: object
             x-kubernetes-validations:
-            - message: an injection must have exactly one of podKill, delete, scale, patch, process, network, dns, toxiproxy, stress, volumeFill, node, resource, alternatives
-              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource), (has(self.alternatives) || has(self.oneOf))].exists_one(set, set)'
+            - message: an injection must have exactly one of podKill, delete, scale, patch, process, network, clients, dns, toxiproxy, stress, volumeFill, node, resource, alternatives
+              rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.clients), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource), (has(self.alternatives) || has(self.oneOf))].exists_one(set, set)'
           status:
             description: Status of an injection.
             nullable: true
@@ -3190,6 +3405,20 @@ spec:
                       description: Figures of the helper. Unset if the fault has none, or if its helper was lost.
                       nullable: true
                       properties:
+                        clients:
+                          description: Number of clients of a `clients` fault whose connection the target has accepted. Without any, the fault had no effect.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        connections:
+                          description: Number of open connections that a `network` fault has reset or silenced.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
+                        error:
+                          description: Reason why the last of the other clients has not arrived.
+                          nullable: true
+                          type: string
                         filledBytes:
                           description: Number of bytes that a `volumeFill` fault has used.
                           minimum: 0.0
@@ -3210,6 +3439,19 @@ spec:
                           minimum: 0.0
                           nullable: true
                           type: integer
+                        peers:
+                          description: Peers whose packets a `network` fault has affected, such as `db:5432`. At most 16.
+                          items:
+                            type: string
+                          type: array
+                        proxy:
+                          description: Name of the container of a service mesh that has opened the connections to these peers.
+                          nullable: true
+                          type: string
+                        replacedPeer:
+                          description: Peer whose pod was replaced by one with another address, to which the fault didn't apply.
+                          nullable: true
+                          type: string
                         stressorKills:
                           description: Number of times that the kernel has killed the process of the fault instead.
                           minimum: 0.0
@@ -3374,6 +3616,16 @@ spec:
               revertingAt:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true
+              shortfall:
+                description: Way in which a fault has done less than its spec says.
+                enum:
+                - NoPacket
+                - NoClient
+                - NoPeer
+                - PeerReplaced
+                - TargetLost
+                nullable: true
+                type: string
               target:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true

@@ -14,11 +14,17 @@ mod node;
 mod sockets;
 mod stress;
 
-use std::{fs::File, io::Write, path::PathBuf, process::ExitCode};
+use std::{
+    fs::File,
+    io::Write,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use clap::Subcommand;
 
 use soak_api::status::injection::FaultFigures;
+use soak_load::Delivery;
 
 pub use canary::Canary;
 pub use node::{HelperAction, HelperMode, NodeHelper, Peer, Prefix};
@@ -120,6 +126,9 @@ pub enum Command {
     /// Send a part of a load.
     #[command(hide = true)]
     Load { config: PathBuf },
+    /// Send a pod a dose of clients that misbehave.
+    #[command(hide = true)]
+    Clients { config: PathBuf },
     /// Copy this program to a file.
     #[command(hide = true)]
     Install { path: PathBuf },
@@ -138,8 +147,20 @@ pub fn main(command: Command) -> ExitCode {
         Command::FindUser { container } => ephemeral::report_user(&container).into(),
         Command::Stop(stop) => stop.run().into(),
         Command::Load { config } => soak_load::main(&config),
+        Command::Clients { config } => send_dose(&config).into(),
         Command::Install { path } => soak_load::install(&path),
     }
+}
+
+fn send_dose(config: &Path) -> ExitStatus {
+    let read = std::fs::read(config).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    let dose = read.map_err(|error| format!("failed to read {}: {error}", config.display()));
+    // The operator reads the cause from the figures, so a dose that can't be sent is one that didn't arrive.
+    let Delivery { arrived, error } = dose
+        .and_then(|dose| soak_load::send_dose(&dose))
+        .unwrap_or_else(|error| Delivery { arrived: 0, error: Some(error) });
+    report_figures(&FaultFigures { clients: Some(arrived), error, ..FaultFigures::default() });
+    ExitStatus::Success
 }
 
 fn block_on(program: impl Future<Output = impl Into<ExitCode>>) -> ExitCode {

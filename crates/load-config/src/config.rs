@@ -132,6 +132,9 @@ pub struct BuiltIn {
 }
 
 impl BuiltIn {
+    /// Default of [`timeout`](Self::timeout).
+    pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
     /// Returns the defaults of a load that sends one GET.
     pub fn get(url: String, rate: u32) -> Self {
         Self {
@@ -143,7 +146,7 @@ impl BuiltIn {
             tls: None,
             protocol: Protocol::Http1,
             mounted: Vec::new(),
-            timeout: Duration::from_secs(10),
+            timeout: Self::DEFAULT_TIMEOUT,
             max_in_flight: 1_000,
             connection_lifetime: DEFAULT_CONNECTION_LIFETIME,
         }

@@ -4,6 +4,7 @@
 
 mod calls;
 mod config;
+mod dose;
 mod error;
 mod head;
 mod origin;
@@ -14,6 +15,7 @@ pub use config::{
     Auth, BuiltIn, Config, DEFAULT_CONNECTION_LIFETIME, Generator, K6, Locust, OAuth2, Protocol, Request, Script, Text,
     Tls, Variable,
 };
+pub use dose::{Behavior, Dose};
 pub use error::RequestError;
 pub use head::{Head, basic};
 pub use origin::Origin;

@@ -18,8 +18,10 @@ use tokio::runtime::{Builder, LocalOptions};
 use recorder::Recorder;
 use script::environment;
 use soak_analysis::load::{End, Tick};
-use soak_load_config::{Config, Generator};
+use soak_load_config::{Config, Dose, Generator};
 use stop::Stop;
+
+pub use built_in::clients::Delivery;
 
 /// Runs a worker with the configuration in a file. The exit code is 0 unless the load can't be sent.
 pub fn main(config: &Path) -> ExitCode {
@@ -76,6 +78,19 @@ pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
     // A lookup of a host name can't be canceled, and must not delay the exit.
     runtime.shutdown_background();
     end
+}
+
+/// Sends the dose of a `clients` fault.
+///
+/// # Errors
+///
+/// Returns an error if its requests or credentials are invalid.
+pub fn send_dose(dose: &Dose) -> Result<Delivery, String> {
+    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
+    let runtime = runtime.map_err(|error| format!("failed to start the runtime: {error}"))?;
+    let delivery = runtime.block_on(built_in::clients::send(dose));
+    runtime.shutdown_background();
+    delivery
 }
 
 /// Copies this program into a volume, so that it can run in the image of k6 or Locust.

@@ -34,6 +34,7 @@ spec:
   recovery:
     objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd, namespace: shop}
     successCondition: ready(object)
+    # load: shop                                 # only in a run
     timeout: 2m
   dryRun: false
   abort: false

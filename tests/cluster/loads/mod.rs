@@ -2,6 +2,7 @@
 
 mod built_in;
 mod protocols;
+mod recovery;
 mod scripts;
 
 use kube::api::{ListParams, LogParams};

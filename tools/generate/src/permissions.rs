@@ -59,6 +59,7 @@ fn objects(rule: &Rule, resource: Option<Resource>, subject: &str) -> String {
         (On::ObjectOrSubresource, _) => format!("the kind of the {subject}, or on its `subresource`"),
         (On::Owners, _) => format!("the owners of the {subject}"),
         (On::ServiceProxy, _) => "`services/proxy`".into(),
+        (On::InRunNamespace(resource), _) => format!("{} in the namespace of the run", named(resource)),
         (On::AllNamespaces(resource), _) => format!("{} in all namespaces", named(resource)),
     };
     match rule.necessity {

@@ -2764,7 +2764,7 @@ spec:
                                 nullable: true
                                 type: string
                               bodyContains:
-                                description: String that a response must contain as JSON without spaces.
+                                description: String that a response must contain as JSON without spaces. Write all field names as in the `.proto` file, or all in lowerCamelCase.
                                 maxLength: 4096
                                 minLength: 1
                                 nullable: true
@@ -5805,7 +5805,7 @@ spec:
                                           nullable: true
                                           type: string
                                         bodyContains:
-                                          description: String that a response must contain as JSON without spaces.
+                                          description: String that a response must contain as JSON without spaces. Write all field names as in the `.proto` file, or all in lowerCamelCase.
                                           maxLength: 4096
                                           minLength: 1
                                           nullable: true

@@ -3,7 +3,7 @@
 //! A kind of fault ([`FaultKind`]) plans journal entries and changes nothing. [`inject`] and [`revert`] need only these entries, so a fault
 //! can be reverted without its spec. Both are idempotent, read the current state first, and change only the object with the recorded UID.
 //!
-//! This folder may use `soak-net`, `soak-helper` and the plans of injections.
+//! This folder may use `soak-net`, `soak-helper`, the plans of injections, and the pods of workers.
 
 mod context;
 mod gitops;
@@ -175,7 +175,10 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await
         }
         RevertAction::Restore { manifest } => mechanisms::restore::revert(ctx, entry, manifest).await,
-        RevertAction::Created(object) => mechanisms::created::revert(ctx, object).await,
+        RevertAction::Created(object) => match mechanisms::dose::collect(ctx, object).await {
+            Some(observation) => observation,
+            None => mechanisms::created::revert(ctx, object).await,
+        },
         RevertAction::Toxic(toxic_ref) => mechanisms::toxic::revert(ctx, entry, toxic_ref).await,
         RevertAction::Helper(task) => mechanisms::helper::revert(ctx, entry, task).await,
         RevertAction::Fill(task) => mechanisms::container::revert(ctx, entry, &task.name).await,

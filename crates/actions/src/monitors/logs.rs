@@ -103,13 +103,13 @@ impl LogWatch {
         self.shared.has_matched.notified().await;
     }
 
-    /// Follows the containers of `pods` that have started, and no others. Waits for at most `patience` for the lines that they have written.
+    /// Follows the containers of `pods` that have started, and no others. Waits for at most `max_wait` for the lines that they have written.
     pub(super) async fn follow(
         &mut self,
         api: &Api<Pod>,
         pods: &[Arc<DynamicObject>],
         only: Option<&str>,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<(), String> {
         let mut wanted = BTreeMap::new();
         for pod in pods.iter().filter(|pod| is_path_segment(&pod.name_any())) {
@@ -165,7 +165,7 @@ impl LogWatch {
                 }
                 sleep(CATCH_UP_TIME).await;
             };
-            _ = timeout(patience.min(OPEN_TIME + CATCH_UP_TIME), catch_up).await;
+            _ = timeout(max_wait.min(OPEN_TIME + CATCH_UP_TIME), catch_up).await;
         }
         Ok(())
     }

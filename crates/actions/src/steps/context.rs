@@ -21,7 +21,7 @@ use soak_net::{
         Cluster, RunRef, WakeupKind,
         client::Account,
         error::{ApiFailure, Class},
-        watches::Lease,
+        watches::{Lease, Listing},
     },
     networks::Networks,
 };
@@ -185,6 +185,8 @@ pub(super) fn label_value(text: &str) -> String {
 #[derive(Default)]
 pub struct StepHandle {
     pub(super) lease: Option<Lease>,
+    /// Pods in the namespace of a fault's targets, if the step waits for the recovery of a load.
+    pub(super) pods: Option<Box<Listing>>,
     /// UID of the object, if another object can get the same name.
     pub(super) uid: Option<String>,
     /// Expected number of replicas.

@@ -1,12 +1,16 @@
 //! `inject`: creates a failure injection and waits until it has finished.
 
+use std::sync::Arc;
+
 use chrono::{DateTime, Utc};
+use kube::{ResourceExt, api::DynamicObject};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
     StepKind,
     context::{StartedStep, StepContext, StepHandle},
+    load::evaluate_load,
     objects::object::{ObjectError, PatchKind, WriteMode, created_object_ref, with_readiness},
     outputs,
     preflight::dry_run::{self, DryRunError},
@@ -18,8 +22,12 @@ use soak_api::{
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::{InjectionPhase, Shortfall},
 };
-use soak_net::cluster::error::ApiFailure;
-use soak_plan::{StepObservation, StepResult, injection::InjectionPlan, run::classify::is_outage};
+use soak_net::cluster::{error::ApiFailure, watches::Listing};
+use soak_plan::{
+    StepObservation, StepResult,
+    injection::InjectionPlan,
+    run::{LoadRecovery, classify::is_outage, clients_faults},
+};
 
 /// Number of seeds. JSON represents smaller integers exactly.
 const MAX_SEED: usize = 1 << 53;
@@ -32,6 +40,8 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
     if spec.get("serviceAccountName").is_none() {
         spec["serviceAccountName"] = json!(ctx.run.service_account);
     }
+    LoadRecovery::remove_from(spec);
+    add_client_loads(spec, ctx);
     if let Some(secret) = ctx.kubeconfig {
         spec["kubeconfigSecretRef"] = json!(secret);
     }
@@ -48,6 +58,69 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
         failure_condition: None,
         cluster: None,
         delete_after: DeleteAfter::Cycle,
+    }
+}
+
+/// Copies the loads that `clients` faults name into the spec. An invalid expression in one is left to that load, which reports it.
+fn add_client_loads(spec: &mut Value, ctx: &StepContext<'_>) {
+    for fault in clients_faults(spec) {
+        let step = ctx.step.client_loads.iter().find(|step| fault["load"] == *step.path);
+        if let Some(Ok((_, mut load))) = step.map(|step| evaluate_load(step, ctx.scope)) {
+            load.stages.clear();
+            fault["loadSpec"] = json!(load);
+            escape_expressions(&mut fault["loadSpec"]);
+        }
+    }
+}
+
+/// Keeps the variables of requests from being evaluated with the manifest.
+fn escape_expressions(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = text.replace("${", "$${"),
+        Value::Array(items) => items.iter_mut().for_each(escape_expressions),
+        Value::Object(fields) => fields.values_mut().for_each(escape_expressions),
+        _ => {}
+    }
+}
+
+/// Adds a watch of the targets to a step that waits for the recovery of a load. The watches of the step are on the operator's cluster.
+async fn watch_targets(step: &InjectStep, ctx: &StepContext<'_>, mut started: StartedStep) -> StartedStep {
+    let is_needed = ctx.step.load_recovery.is_some() && ctx.kubeconfig.is_none();
+    let Some(handle) = started.handle.as_mut().filter(|_| is_needed) else { return started };
+    let namespace = step.template["target"]["namespace"].as_str().map(str::to_owned);
+    let reference = ResourceRef { api_version: "v1".into(), kind: "Pod".into(), name: "any".into(), namespace };
+    if let Ok(pods) = ctx.resolve(&reference).await {
+        handle.pods = ctx.cluster.watches.list(&ctx.run.account(), &pods.kind, &pods.namespace).ok().map(Box::new);
+    }
+    started
+}
+
+/// Returns the number of target pods that still exist and are not ready, or `None` if that is unknown.
+fn count_unready(pods: &Listing, object: &Value) -> Option<i64> {
+    let status: FailureInjectionStatus = Deserialize::deserialize(&object["status"]).ok()?;
+    let targets: Vec<&str> =
+        status.journal.iter().filter(|it| it.target.kind == "Pod").map(|it| &*it.target.name).collect();
+    let is_unready = |pod: &&Arc<DynamicObject>| {
+        let mut conditions = pod.data["status"]["conditions"].as_array().into_iter().flatten();
+        let is_ready = conditions.any(|it| it["type"] == "Ready" && it["status"] == "True");
+        !is_ready && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
+    };
+    targets.first()?;
+    pods.objects().ok()??.iter().filter(is_unready).count().try_into().ok()
+}
+
+/// Adds the readiness of the targets to the state of a step that waits for the recovery of a load.
+fn with_targets(ctx: &StepContext<'_>, observation: StepObservation, unready: i64) -> StepObservation {
+    match observation {
+        StepObservation::Finished(mut result) => {
+            result.outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready));
+            StepObservation::Finished(result)
+        }
+        // For a background step, this state would delay the next step.
+        StepObservation::Running { since, message } if unready > 0 && !ctx.step.background => {
+            StepObservation::NotReady { since, message }
+        }
+        other => other,
     }
 }
 
@@ -134,16 +207,24 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
 
 impl StepKind for InjectStep {
     async fn begin(&self, ctx: &StepContext<'_>) -> StartedStep {
-        to_resource_step(self, ctx).begin(ctx).await
+        let started = to_resource_step(self, ctx).begin(ctx).await;
+        watch_targets(self, ctx, started).await
     }
 
     async fn resume(&self, ctx: &StepContext<'_>) -> StartedStep {
-        to_resource_step(self, ctx).resume(ctx).await
+        let started = to_resource_step(self, ctx).resume(ctx).await;
+        watch_targets(self, ctx, started).await
     }
 
     fn observe(&self, ctx: &StepContext<'_>, handle: &StepHandle, _now: DateTime<Utc>) -> StepObservation {
         match resource::attempt_object(ctx, handle) {
-            Ok(object) => evaluate_status(ctx, object),
+            Ok(_) if handle.pods.as_ref().is_some_and(|pods| matches!(pods.objects(), Ok(None))) => {
+                StepObservation::Unknown
+            }
+            Ok(object) => match handle.pods.as_ref().and_then(|pods| count_unready(pods, &object)) {
+                Some(unready) => with_targets(ctx, evaluate_status(ctx, object), unready),
+                None => evaluate_status(ctx, object),
+            },
             Err(observation) => observation,
         }
     }

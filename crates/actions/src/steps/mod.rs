@@ -42,6 +42,7 @@ use soak_plan::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
 pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};
+pub(crate) use load::{DosePod, DoseSource};
 pub use logs::{
     ContainerLog, LogTail, MAX_BYTES as MAX_LOG_BYTES, MAX_LINES as MAX_LOG_LINES, check_log, first_line_time,
     read_artifacts, read_log, read_tail, stream_artifacts, stream_log,

@@ -281,6 +281,9 @@ pub struct LoadStatus {
     pub recent: Timeline,
     /// Requests around the faults of the current section.
     pub faults: Vec<FaultWindow>,
+    /// Health of the last seconds. Unset unless a step waits for the recovery of the load.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub health: Option<Box<super::LoadHealth>>,
     /// Thresholds of a k6 script with their samples, by metric.
     pub thresholds: BTreeMap<String, Threshold>,
     /// Time that these samples cover.

@@ -26,6 +26,7 @@ mod cluster;
 pub(crate) mod encoding;
 mod inspection;
 mod load;
+mod load_health;
 mod monitor;
 mod notification;
 mod results;
@@ -43,6 +44,7 @@ pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Resource, R
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };
+pub use load_health::{LoadHealth, LoadSecond};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use section::{

@@ -144,10 +144,14 @@ impl Probe {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
-    "has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe))",
-    "either probe or both objectRef and successCondition are required"
+    "has(self.objectRef) == has(self.successCondition) && (has(self.objectRef) || has(self.probe) || has(self.load))",
+    "either probe or both objectRef and successCondition are required, or load"
 ))]
 pub struct Recovery {
+    /// Name of a load of the run that must be as healthy as before the first fault, for 5s, while each target is ready. Only for the
+    /// template of an `inject` step. Dead connections last until then.
+    #[schemars(length(min = 1, max = 128))]
+    pub load: Option<String>,
     /// Object that shows whether the system is healthy. Requires `successCondition`.
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.
@@ -156,7 +160,8 @@ pub struct Recovery {
     /// HTTP request that succeeds if the system is healthy. It is repeated every 500ms until it succeeds. If the URL is that of a Service,
     /// another replica can respond before the target has recovered.
     pub probe: Option<Box<Probe>>,
-    /// Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m.
+    /// Maximum time between the end of the fault and the recovery. If the recovery takes longer, the injection fails. Defaults to 5m,
+    /// and to 90s for `load`.
     pub timeout: Option<Duration>,
 }
 
@@ -257,7 +262,7 @@ pub struct FailureInjectionSpec {
     #[schemars(length(min = 1, max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub alternatives: Vec<Alternative>,
-    /// Time for which the fault is active. Required for all faults that are reverted. `podKill`, `delete` without `restore`, and `process`
+    /// Time for which the fault is active. Required for all faults that are reverted. `podKill`, `clients`, `delete` without `restore`, and `process`
     /// with a signal other than `SIGSTOP` ignore it.
     #[x_kube(validation = ("self.matches('[1-9]')", "must be longer than 0s"))]
     pub duration: Option<Duration>,

@@ -240,6 +240,10 @@ pub struct FaultFigures {
     pub proxy: Option<String>,
     /// Peer whose pod was replaced by one with another address, to which the fault didn't apply.
     pub replaced_peer: Option<String>,
+    /// Number of clients of a `clients` fault whose connection the target has accepted. Without any, the fault had no effect.
+    pub clients: Option<u64>,
+    /// Reason why the last of the other clients has not arrived.
+    pub error: Option<String>,
     /// Number of bytes that a `volumeFill` fault has used.
     pub filled_bytes: Option<u64>,
     /// Number of processes of the target that the kernel has killed for lack of memory during a `stress` fault.
@@ -255,18 +259,27 @@ impl FaultFigures {
     pub const STRESSOR_KILLS: &str = "stressorKills";
 
     /// Names of the outputs that add up if a fault is repeated.
-    pub const COUNTS: [&str; 6] =
-        ["packets", "packetsDelayed", "packetsDropped", "connections", Self::TARGET_KILLS, Self::STRESSOR_KILLS];
+    pub const COUNTS: [&str; 7] = [
+        "packets",
+        "packetsDelayed",
+        "packetsDropped",
+        "connections",
+        "clients",
+        Self::TARGET_KILLS,
+        Self::STRESSOR_KILLS,
+    ];
 
     /// Returns the numbers that are set, with the names of their outputs.
     pub fn outputs(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
-        let Self { packets, packets_delayed, packets_dropped, connections, target_kills, stressor_kills, .. } = *self;
-        let counts = [packets, packets_delayed, packets_dropped, connections, target_kills, stressor_kills];
+        let Self {
+            packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills, ..
+        } = *self;
+        let counts = [packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills];
         let all = Self::COUNTS.into_iter().zip(counts).chain([("filledBytes", self.filled_bytes)]);
         all.filter_map(|(name, value)| Some((name, value?)))
     }
 
-    /// Returns the peers for a sentence, such as `db:5432, cache:6379`, or `None` if there are none.
+    /// Returns the peers for a sentence, such as `db:5432, cache:6379`, or `None` without peers.
     pub fn describe_peers(&self) -> Option<String> {
         const SHOWN: usize = 3;
         let shown = self.peers.chunks(SHOWN).next()?.join(", ");
@@ -287,6 +300,8 @@ impl FaultFigures {
             peers: peers.into_iter().cloned().collect(),
             proxy: self.proxy.clone().or_else(|| other.proxy.clone()),
             replaced_peer: self.replaced_peer.clone().or_else(|| other.replaced_peer.clone()),
+            clients: sum(|it| it.clients),
+            error: self.error.clone().or_else(|| other.error.clone()),
             filled_bytes: sum(|it| it.filled_bytes),
             target_kills: sum(|it| it.target_kills),
             stressor_kills: sum(|it| it.stressor_kills),
@@ -350,6 +365,8 @@ impl RevertAction {
 pub enum Shortfall {
     /// No packet came from the peers.
     NoPacket,
+    /// No client has reached a target.
+    NoClient,
     /// The target had no peer, which the spec allows.
     NoPeer,
     /// The fault stopped applying, because a peer was replaced.
@@ -361,7 +378,7 @@ pub enum Shortfall {
 impl Shortfall {
     /// Returns whether the fault counts as having had no effect.
     pub const fn voids_fault(self) -> bool {
-        matches!(self, Self::NoPacket | Self::PeerReplaced)
+        matches!(self, Self::NoPacket | Self::NoClient | Self::PeerReplaced)
     }
 }
 
@@ -500,7 +517,7 @@ pub struct FailureInjectionStatus {
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub termination_reason: Reason,
-    /// Way in which the fault has done less than its spec says: `NoPacket`, `NoPeer`, `PeerReplaced` or `TargetLost`.
+    /// Way in which the fault has done less than its spec says: `NoPacket`, `NoClient`, `NoPeer`, `PeerReplaced` or `TargetLost`.
     pub shortfall: Option<Shortfall>,
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -518,6 +535,10 @@ impl FailureInjectionStatus {
         Some(match self.shortfall? {
             Shortfall::NoPacket => {
                 "the target received no packet from the peers; check the peers and their ports".into()
+            }
+            Shortfall::NoClient => {
+                let error = self.figures().error.unwrap_or_else(|| "the worker did not finish".into());
+                format!("no client is known to have reached the target: {error}")
             }
             Shortfall::NoPeer => "the target had no connection that the fault could affect".into(),
             Shortfall::PeerReplaced => {

@@ -186,7 +186,7 @@ impl InjectionMachine<'_> {
         self.finish(InjectionPhase::Recovered, reason, &message);
     }
 
-    /// Returns how a reverted network fault has done less than its spec says.
+    /// Returns how a reverted fault has done less than its spec says.
     fn find_shortfall(&self) -> Option<Shortfall> {
         let is_lost = |entry: &JournalEntry| {
             entry.state == EntryState::TargetDeleted
@@ -195,6 +195,11 @@ impl InjectionMachine<'_> {
         };
         if self.status.figures().replaced_peer.is_some() {
             return Some(Shortfall::PeerReplaced);
+        }
+        let has_sent_dose = self.plan.is_ok_and(|plan| matches!(plan.fault, Fault::Clients(_)))
+            && self.status.termination_reason.is_empty();
+        if has_sent_dose && self.status.figures().clients.unwrap_or(0) == 0 {
+            return Some(Shortfall::NoClient);
         }
         if self.status.saw_no_packet() {
             let is_allowed = self.plan.is_ok_and(|plan| matches!(&plan.fault, Fault::Network(it) if it.allow_no_peers));

@@ -23,6 +23,7 @@ use crate::time::clock_skew;
 use soak_api::{
     FailureInjection, FailureInjectionStatus, Reason,
     names::{FINALIZER, event},
+    spec::fault::FaultLifetime,
     status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
     text,
 };
@@ -288,7 +289,11 @@ impl InjectionMachine<'_> {
             }
         }
         if let Some((by_client, message)) = self.find_end() {
-            self.report_early_end(&message);
+            let ends_by_itself =
+                self.plan.is_ok_and(|plan| matches!(plan.fault.lifetime(), FaultLifetime::UntilDone(_)));
+            if by_client || !ends_by_itself {
+                self.report_early_end(&message);
+            }
             if by_client {
                 return self.start_reverting(Reason::TargetModified, None);
             }

@@ -7,6 +7,7 @@
 //!
 //! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
+pub(crate) mod health;
 mod impact;
 mod readiness;
 mod results;
@@ -23,7 +24,9 @@ use super::{Context, signals};
 use soak_analysis::load::{MAX_NAMES, MAX_THRESHOLDS, OTHER, Tally, Tick};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Activation, Cause, LoadAttempt, LoadResults, LoadStatus, PhaseStatus, SentSignal, Slot, StepState},
+    checkpoint::{
+        Activation, Cause, LoadAttempt, LoadHealth, LoadResults, LoadStatus, PhaseStatus, SentSignal, Slot, StepState,
+    },
 };
 use soak_expr::Condition;
 use soak_plan::{
@@ -39,6 +42,8 @@ pub(super) use verdict::{Unjudged, find_unjudged_failure, notes};
 pub(super) struct View {
     /// States of the `load` steps.
     pub steps: BTreeMap<StepKey, StepObservation>,
+    /// Health of the loads for whose recovery steps wait.
+    pub health: BTreeMap<String, LoadHealth>,
     /// Whether a load is starting again after a suspension. No step starts until it is ready.
     pub are_resuming: bool,
     /// Time until which the results of all active loads are complete. Unset if no load is active.
@@ -109,6 +114,8 @@ pub(super) fn advance<'a>(plan: &'a Plan, status: &mut RunState, context: &mut C
         return Vec::new();
     }
     let counted = plan.loads.iter().filter_map(|load| advance_load(plan, load, status, context)).collect();
+    let health = status.loads.iter().filter_map(|load| Some((load.name.clone(), *load.health.clone()?)));
+    context.loads.health = health.collect();
     let finished_at = status.current_section.as_ref().filter(|it| it.loads.is_none()).and_then(|it| it.finished_at);
     if finished_at.is_some_and(|at| context.loads.is_complete_at(at)) {
         results::close_section(status);
@@ -231,6 +238,7 @@ fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
         generator: load.spec.generator(),
         workers: load.workers,
         expects_no_reply: load.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|it| it.expect.is_none())),
+        health: plan.awaits_recovery_of(&load.name).then(Box::default),
         totals: LoadResults { requests, ..LoadResults::default() },
         ..LoadStatus::default()
     }

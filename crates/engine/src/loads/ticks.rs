@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Decision, impact};
+use super::{Decision, health, impact};
 use crate::signals;
 use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause, path_of};
 use soak_api::checkpoint::Worker;
@@ -135,7 +135,12 @@ impl Decision<'_, '_> {
             self.add_results(tick);
             self.ticks.push(tick.clone());
             self.add_thresholds(tick);
-            if impact::overlap(self.faults, tick.from, tick.until) > 0 {
+            let is_in_fault = impact::overlap(self.faults, tick.from, tick.until) > 0;
+            if let Some(health) = &mut self.load.health {
+                let due = if self.plan.spec.script().is_some() { 0 } else { tick.started.saturating_add(tick.dropped) };
+                health::add(health, tick, &Tally::sum(tick.requests.values()), due, is_in_fault);
+            }
+            if is_in_fault {
                 self.added.in_faults.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });
             }
             self.add_failures_to_phase(tick, point.tally.failures);

@@ -407,6 +407,8 @@ fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
 fn is_complete(group: &StepGroup, plan: &PhasePlan, steps: &[StepStatus]) -> bool {
     group.steps.clone().all(|index| match steps[index].state {
         StepState::Succeeded | StepState::Skipped | StepState::Stopped => true,
+        // The step has ended its fault itself, and its result is still open.
+        StepState::Stopping if !group.background && plan.steps[index].load_recovery.is_some() => false,
         // A step that is stopping after a timeout will fail or be retried.
         StepState::Stopping => !step::is_stopping_after_failure(&steps[index]),
         StepState::Failed => plan.continue_on_failure || plan.steps[index].continue_on_failure,

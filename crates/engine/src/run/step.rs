@@ -1,5 +1,6 @@
 //! Attempts of a step, from the start that the status records to the observed result.
 
+mod recovery;
 mod result;
 mod retry;
 mod stopping;
@@ -227,7 +228,11 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     let is_unready = matches!(observation, StepObservation::NotReady { .. });
     match observation {
         StepObservation::Finished(result) => {
-            finish_attempt(input, step, result.clone(), context);
+            let Some(completed) = recovery::complete(input, step, result.clone(), context) else {
+                context.request(Effect::ObserveStep(key));
+                return check_timeout(input, step, false, context);
+            };
+            finish_attempt(input, step, completed, context);
             if let Some((reason, message)) = result.skipped.as_deref()
                 && step.state == StepState::Succeeded
             {
@@ -289,6 +294,7 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
                 step.pod = Some(attempt_name(name, uid, &key));
             }
             set_message(step, Reason::None, message);
+            recovery::watch_active_fault(input, step, is_unready && !plan.background, context);
         }
         StepObservation::Pending { reason, message } => set_message(step, reason, message),
         StepObservation::Unknown => {}

@@ -9,6 +9,7 @@ mod explore;
 mod for_each;
 mod identity;
 mod limits;
+mod load_recovery;
 mod loads;
 mod messages;
 mod notifications;

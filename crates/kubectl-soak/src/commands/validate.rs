@@ -148,7 +148,7 @@ fn ignored_duration(path: &str, spec: &Value) -> Option<PlanError> {
         "this {} fault happens once and ignores the duration; remove it, and to repeat the fault, set `interval` in an entry of `injections`",
         fault.kind()
     );
-    (fault.lifetime() == FaultLifetime::Instant).then(|| PlanError::new(format!("{path}.duration"), problem))
+    (fault.lifetime() != FaultLifetime::UntilReverted).then(|| PlanError::new(format!("{path}.duration"), problem))
 }
 
 /// Prints the warnings about a run to stderr.
@@ -251,6 +251,11 @@ fn check_injections(path: &str, run: &Value) -> Vec<PlanError> {
 /// Checks the template of an injection. Expressions have no value yet, so a template with expressions can't be checked.
 fn check_injection(path: &str, template: &Value) -> Vec<PlanError> {
     let mut spec = template.clone();
+    soak_plan::run::LoadRecovery::remove_from(&mut spec);
+    // The run gives such a fault its requests when it starts.
+    if soak_plan::run::clients_faults(&mut spec).iter().any(|fault| fault.get("load").is_some()) {
+        return Vec::new();
+    }
     let Some(fields) = spec.as_object_mut().filter(|_| !template.to_string().contains("${")) else { return Vec::new() };
     fields.entry("serviceAccountName").or_insert_with(|| "default".into());
     let object =

@@ -56,15 +56,20 @@ impl Client {
         self.token.iter().for_each(|token| token.report_rejection());
     }
 
+    /// Adds the token of OAuth 2, unless the request has its own credentials.
+    pub fn authorize(&self, mut request: Request<Full<Bytes>>) -> Result<Request<Full<Bytes>>, Failure> {
+        if let Some(token) = &self.token {
+            request.headers_mut().entry(header::AUTHORIZATION).or_insert(token.header()?);
+        }
+        Ok(request)
+    }
+
     /// Sends the request that `build` returns for each attempt. The caller releases the connection after it has read the response.
     pub async fn send(&self, build: impl Fn() -> Request<Full<Bytes>>) -> Result<(Lease, Response<Incoming>), Failure> {
         self.credit.update(|credit| (credit + 1).min(MAX_GUESSES * REQUESTS_PER_GUESS));
         let mut attempts = 1;
         loop {
-            let mut request = build();
-            if let Some(token) = &self.token {
-                request.headers_mut().entry(header::AUTHORIZATION).or_insert(token.header()?);
-            }
+            let request = self.authorize(build())?;
             let is_idempotent = request.method().is_idempotent();
             let now = Instant::now();
             let (mut lease, sent_at) = match self.server.reuse(now) {

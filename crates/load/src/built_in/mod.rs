@@ -5,6 +5,7 @@
 //!
 //! This folder may use the configuration and the recorder.
 
+pub(crate) mod clients;
 mod connection;
 mod exchange;
 mod grpc;

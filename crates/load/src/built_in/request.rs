@@ -2,11 +2,15 @@
 
 use std::time::Instant;
 
+use http_body_util::Full;
+use hyper::body::Bytes;
+
 use super::{
     exchange::{Client, Success},
     grpc, http, tcp,
 };
 use crate::recorder::Failure;
+use soak_analysis::load::cause;
 use soak_load_config::{BuiltIn, Head, Origin, Parsed, Request, RequestError};
 
 /// Order of the requests by smooth weighted round-robin, so that even a short load has the requested mix.
@@ -71,6 +75,32 @@ impl Prepared {
     /// Reads the current values of the headers and the credentials.
     pub fn read_headers(&self, request: &Request, load: &BuiltIn) -> Result<(), RequestError> {
         self.head().map_or(Ok(()), |head| head.read_headers(&request.headers, load.auth.as_ref()))
+    }
+
+    /// Returns the request with a number and the credentials, for a caller that sends it itself.
+    pub async fn build(&self, client: &Client, number: u64) -> Result<::http::Request<Full<Bytes>>, Failure> {
+        let seed = fastrand::u64(..);
+        let body = match &self.call {
+            Call::Http(http::Call(request)) => request.body.render(number, seed),
+            Call::Grpc(call) => call.body(client, number, seed).await?,
+            Call::Tcp(_) => Bytes::new(),
+        };
+        client.authorize(self.require_head()?.build(number, seed, body))
+    }
+
+    /// Returns a request that has the headers of this one, but changes nothing: a `GET`, or a call of gRPC with an empty message.
+    pub fn build_empty(&self, number: u64) -> Result<::http::Request<Full<Bytes>>, Failure> {
+        if matches!(self.call, Call::Grpc(_)) {
+            return Ok(self.require_head()?.build(number, 0, Bytes::from_static(&[0; 5])));
+        }
+        let mut request = self.require_head()?.build(number, 0, Bytes::new());
+        *request.method_mut() = ::http::Method::GET;
+        Ok(request)
+    }
+
+    fn require_head(&self) -> Result<&Head, Failure> {
+        self.head()
+            .ok_or_else(|| Failure::new(cause::OTHER, "a load with TCP has no requests that a client could change"))
     }
 
     /// Sends the request with a number. The caller cancels it at the deadline.

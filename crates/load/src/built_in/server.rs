@@ -67,11 +67,26 @@ pub(super) struct Lease {
 
 impl Server {
     pub fn new(origin: Origin, load: &BuiltIn, workers: u32, recorder: Option<&Recorder>) -> Result<Rc<Self>, String> {
+        Self::with_resolver(Resolver::start(&origin.host, origin.port), origin, load, workers, recorder)
+    }
+
+    /// Returns one pod of a server.
+    pub fn at(address: SocketAddr, origin: Origin, load: &BuiltIn) -> Result<Rc<Self>, String> {
+        Self::with_resolver(Resolver::start(&address.ip().to_string(), address.port()), origin, load, 1, None)
+    }
+
+    fn with_resolver(
+        resolver: Resolver,
+        origin: Origin,
+        load: &BuiltIn,
+        workers: u32,
+        recorder: Option<&Recorder>,
+    ) -> Result<Rc<Self>, String> {
         let lifetime = load.connection_lifetime;
         let replaces_connections = lifetime <= DEFAULT_CONNECTION_LIFETIME;
         let has_lifetime = !matches!(load.protocol, Protocol::Tcp { .. });
         let server = Self {
-            resolver: Resolver::start(&origin.host, origin.port),
+            resolver,
             origin,
             lifetime,
             is_http2: load.protocol.is_http2(),

@@ -176,7 +176,11 @@ impl InjectionPlan {
             _ => (None, None),
         };
         Ok(Self {
-            duration: duration.filter(|_| fault.lifetime() == FaultLifetime::UntilReverted).unwrap_or(Duration::ZERO),
+            duration: match fault.lifetime() {
+                FaultLifetime::Instant => Duration::ZERO,
+                FaultLifetime::UntilReverted => duration.unwrap_or(Duration::ZERO),
+                FaultLifetime::UntilDone(longest) => longest,
+            },
             fault,
             alternative,
             target,
@@ -287,11 +291,15 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
 fn parse_effect(effect: &FaultEffect) -> Result<SystemState, PlanError> {
     let FaultEffect { object_ref, success_condition, probe, timeout } = effect.clone();
     let timeout = timeout.or(Some(DEFAULT_EFFECT_TIMEOUT));
-    parse_state(&Recovery { object_ref, success_condition, probe, timeout }, "spec.effect")
+    parse_state(&Recovery { load: None, object_ref, success_condition, probe, timeout }, "spec.effect")
 }
 
 fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError> {
-    let Recovery { object_ref, success_condition, probe, timeout } = recovery;
+    let Recovery { load, object_ref, success_condition, probe, timeout } = recovery;
+    if load.is_some() {
+        let problem = "requires an inject step of a run, because only the run sees its load; use probe instead";
+        return Err(PlanError::new(format!("{path}.load"), problem));
+    }
     let object_condition = match (object_ref, success_condition) {
         (Some(object_ref), Some(condition)) => {
             Some((object_ref.clone(), parse_condition(condition, &["object"], &format!("{path}.successCondition"))?))

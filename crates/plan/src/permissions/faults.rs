@@ -23,6 +23,9 @@ pub(super) fn add(collector: &mut Collector<'_>, spec: &Value) {
     for reference in ["effect", "recovery"].into_iter().filter_map(|field| spec[field].get("objectRef")) {
         WATCH_HEALTH.require(collector, &Objects::referenced(reference));
     }
+    if spec["recovery"].get("load").is_some() {
+        WATCH_HEALTH.require(collector, &Objects::of("v1", "Pod").in_namespace(&spec["target"]["namespace"]));
+    }
 }
 
 fn add_fault(collector: &mut Collector<'_>, parent: &Value, target: &Value) {

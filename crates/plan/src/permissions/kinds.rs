@@ -19,7 +19,7 @@ const OWN_AND_WATCH: &[&str] = &["create", "get", "patch", "delete", "list", "wa
 const PODS: On = On::Other(Resource::POD);
 const ALL_PODS: On = On::AllNamespaces(Resource::POD);
 
-/// Rule for the object in `effect.objectRef` or `recovery.objectRef` of an injection.
+/// Rule for the object in `effect.objectRef` or `recovery.objectRef` of an injection, and for the pods of one with `recovery.load`.
 pub const WATCH_HEALTH: Rule = rule(WATCH, On::Kind);
 /// Rule for the faults that start a helper, which can do as much to a pod as a command in it. The journal alone is enough to check it.
 pub const EXEC: Rule = rule(CREATE, On::Targets).subresource("exec");
@@ -124,6 +124,7 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                 ]
             }
         }
+        FaultType::Clients => const { &[FIND, READ, rule(OWN, On::InRunNamespace(Resource::POD))] },
         FaultType::Toxiproxy => &[],
         FaultType::Stress => const { &[FIND, READ, rule(OWN, PODS).when(When::OnNode), EXEC.when(When::InContainer)] },
         FaultType::VolumeFill => {

@@ -37,6 +37,8 @@ pub enum On {
     /// All objects of another kind in the same namespace.
     Other(Resource),
     AllNamespaces(Resource),
+    /// All objects of a kind in the namespace of the run or the injection.
+    InRunNamespace(Resource),
     /// All objects of a kind in the namespace of `peerService`.
     Peers(Resource),
 }
@@ -134,6 +136,7 @@ impl Rule {
             On::Kind => subject.without_name(),
             On::Owners => return,
             On::Other(resource) | On::Peers(resource) => resource.objects().in_namespace(&subject.namespace),
+            On::InRunNamespace(resource) => resource.objects(),
             On::AllNamespaces(resource) => Objects { in_all_namespaces: true, ..resource.objects() },
         };
         if !self.subresource.is_empty() {
@@ -153,7 +156,9 @@ impl Rule {
         let objects = match self.on {
             On::Object | On::ObjectOrSubresource | On::Targets | On::Owners | On::ServiceProxy => object.clone(),
             On::Kind => object.clone().with_name(""),
-            On::Other(resource) | On::Peers(resource) => whole(resource, object.namespace.as_deref()),
+            On::Other(resource) | On::Peers(resource) | On::InRunNamespace(resource) => {
+                whole(resource, object.namespace.as_deref())
+            }
             On::AllNamespaces(resource) => whole(resource, None),
         };
         let permission = |verb: &&str| {

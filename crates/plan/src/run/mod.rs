@@ -8,6 +8,7 @@ pub mod classify;
 mod clusters;
 mod criteria;
 mod evidence;
+mod fault_loads;
 mod for_each;
 mod injections;
 mod loads;
@@ -47,6 +48,7 @@ pub use check_time::{CheckTime, Period, TimeFilter};
 pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
 pub use criteria::{CoveragePlan, CriteriaPlan};
+pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
 pub use for_each::StepItem;
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
@@ -198,7 +200,7 @@ impl Plan {
         let criteria = CriteriaPlan::parse(spec, coverage, &phases, &loads, &mut monitors)?;
         notifications::check(notifications.as_ref(), &names)?;
         let evidence = evidence::parse(evidence.as_ref(), snapshots, &monitors, &clusters, &names)?;
-        let loads_in_expressions = names.read_loads.take();
+        let (loads_in_expressions, is_template) = (names.read_loads.take(), names.is_template());
         let memory = estimate_spec_memory(spec, &names)
             + copied_bytes
             + STEP_STATUS_BYTES * steps
@@ -239,7 +241,15 @@ impl Plan {
             memory,
             monitor_memory,
         };
-        loads::check_names(&plan).map(|()| plan.with_default_timeouts().with_checked_outputs())
+        plan.connect_parts(is_template)
+    }
+
+    /// Checks and sets what depends on several parts of the spec.
+    fn connect_parts(self, is_template: bool) -> Result<Self, PlanError> {
+        loads::check_names(&self)?;
+        let plan = self.with_default_timeouts().with_checked_outputs();
+        // The values in a template can be placeholders.
+        if is_template { Ok(plan) } else { fault_loads::link(plan) }
     }
 
     fn with_checked_outputs(mut self) -> Self {

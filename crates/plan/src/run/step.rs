@@ -77,6 +77,10 @@ pub struct StepPlan {
     pub action: Action,
     /// Load of a `load` step.
     pub load: Option<Arc<LoadPlan>>,
+    /// Load for whose recovery an `inject` step waits.
+    pub load_recovery: Option<super::LoadRecovery>,
+    /// Steps of the loads whose requests the clients of its fault send.
+    pub client_loads: Vec<Arc<Self>>,
     /// Maximum duration of an attempt.
     pub timeout: Duration,
     pub(super) has_default_timeout: bool,
@@ -97,9 +101,13 @@ pub struct StepPlan {
 }
 
 impl StepPlan {
-    /// Returns whether the step injects a fault, and ends without checking that the system has recovered.
+    /// Returns whether the step has an injection that ends without checking that the system has recovered. The run judges loads.
     pub fn ignores_recovery(&self) -> bool {
-        matches!(&self.action, Action::Inject(inject) if inject.template["recovery"].is_null())
+        self.action.injection().is_some_and(|template| {
+            let mut spec = template.clone();
+            super::LoadRecovery::remove_from(&mut spec);
+            spec["recovery"].is_null()
+        })
     }
     /// Returns whether an exit code of the step's container means success.
     pub fn accepts(&self, exit_code: i32) -> bool {
@@ -382,6 +390,8 @@ pub(super) fn parse_step(
     };
     Ok(StepPlan {
         checked_outputs: Vec::new(),
+        load_recovery: None,
+        client_loads: Vec::new(),
         path,
         item: None,
         field: field.to_owned(),

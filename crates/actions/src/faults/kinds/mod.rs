@@ -2,6 +2,7 @@
 //!
 //! This folder may use the ways to [`revert`](super::revert).
 
+mod clients;
 pub(crate) mod delete;
 pub(crate) mod dns;
 pub(crate) mod network;

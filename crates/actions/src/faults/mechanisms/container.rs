@@ -25,7 +25,7 @@ const START_TIMEOUT: TimeDelta = TimeDelta::seconds(45);
 const STOP_TIME: TimeDelta = TimeDelta::seconds(1);
 /// Time within which the status of the pod usually shows that a container has exited.
 const EXIT_TIME: TimeDelta = TimeDelta::seconds(10);
-pub(super) const NO_IMAGE: &str =
+pub(crate) const NO_IMAGE: &str =
     "this fault needs the operator's image; the administrator can set it with --helper-image";
 
 /// Program of the operator's image that keeps a fault active.
@@ -38,7 +38,7 @@ pub(crate) trait Program {
     /// Returns the name of the container.
     fn name(&self) -> &str;
 
-    /// Returns the next container that the pod needs, or the state of the fault if there is none.
+    /// Returns the next container that the pod needs, or the state of the fault if it needs no more.
     fn next_container(
         &self,
         ctx: &FaultContext<'_>,

@@ -7,7 +7,7 @@ use crate::{
     declared_containers,
     faults::{
         FaultContext, InjectionError, TOO_SLOW, injected, injection_failure,
-        mechanisms::{canary, network_policy},
+        mechanisms::{canary, dose, network_policy},
         read_failure, revert_failure,
     },
     pull_secrets,
@@ -153,11 +153,14 @@ pub(crate) async fn inject(
     };
     let (success, failure) =
         ctx.plan.map_or((None, None), |plan| (plan.success_condition.as_ref(), plan.failure_condition.as_ref()));
-    let state = if entry.is_canary {
+    let mut state = if entry.is_canary {
         canary::evaluate(ctx, &object)
     } else {
         evaluate_start(success, failure, &target.display_name(), &object)
     };
+    if let EntryObservation::Injected { at, .. } = &mut state {
+        *at = dose::started_at(ctx, &object).unwrap_or(*at);
+    }
     EntryObservation::Created { uid: uid(&object).to_owned(), state: Box::new(state) }
 }
 

@@ -6,6 +6,7 @@ mod canary;
 pub(crate) mod container;
 pub(crate) mod created;
 pub(crate) mod deletion;
+pub(crate) mod dose;
 pub(crate) mod fields;
 pub(crate) mod fill;
 pub(crate) mod helper;

@@ -154,9 +154,10 @@ impl Inspectors {
     ) -> Result<Vec<Subject>, String> {
         let selector = selector::parse(&monitor.selector)?;
         let container = monitor.container.as_deref();
-        let foreign = if selector.selects_all() { label::RUN_UID } else { label::WORKER };
         let is_selected = |pod: &&Arc<DynamicObject>| {
-            selector.matches(pod.labels()) && !pod.labels().contains_key(foreign) && is_path_segment(&pod.name_any())
+            let has = |label| pod.labels().contains_key(label);
+            let is_foreign = has(label::WORKER) || selector.selects_all() && has(label::RUN_UID);
+            selector.matches(pod.labels()) && !is_foreign && is_path_segment(&pod.name_any())
         };
         let mut pods: Vec<Pod> = all_pods.iter().filter(is_selected).map(|pod| ephemeral::parse(pod)).collect();
         pods.retain(|pod| Target::find(pod, container).is_some());

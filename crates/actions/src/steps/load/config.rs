@@ -1,6 +1,6 @@
 //! Converts the spec of a load to the configuration of its workers. Secret values become files, which the kubelet writes.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use serde_json::{Value, json};
 
@@ -37,7 +37,11 @@ impl Inputs {
     /// Returns the generator of a load whose expressions are evaluated. An error starts with the path of the invalid field.
     pub fn generator(&mut self, plan: &LoadPlan, spec: &LoadSpec) -> Result<Generator, String> {
         Ok(match (spec.built_in(), &spec.k6, &spec.locust) {
-            (Some(common), ..) => Generator::BuiltIn(Box::new(self.built_in(plan, spec, &common)?)),
+            (Some(common), ..) => Generator::BuiltIn(Box::new(self.built_in(
+                plan.request_timeout().unwrap_or_default().as_std(),
+                spec,
+                &common,
+            )?)),
             (_, Some(k6), _) => Generator::K6(K6 {
                 script: self.script("k6", "script.js", &k6.script),
                 ignored_thresholds: k6.ignored_thresholds.clone(),
@@ -67,7 +71,12 @@ impl Inputs {
         Script { program: program.into(), path, args: script.args.clone() }
     }
 
-    fn built_in(&mut self, plan: &LoadPlan, spec: &LoadSpec, common: &load::BuiltIn<'_>) -> Result<BuiltIn, String> {
+    pub fn built_in(
+        &mut self,
+        timeout: Duration,
+        spec: &LoadSpec,
+        common: &load::BuiltIn<'_>,
+    ) -> Result<BuiltIn, String> {
         let (protocol, requests) = match (&spec.http, &spec.grpc, &spec.tcp) {
             (Some(http), ..) => self.http(http),
             (_, Some(grpc), _) => self.grpc(grpc),
@@ -88,7 +97,7 @@ impl Inputs {
             tls: common.tls.map(|tls| self.tls(tls)),
             protocol,
             mounted: (0..self.sources.len()).map(value_file).collect(),
-            timeout: plan.request_timeout().unwrap_or_default().as_std(),
+            timeout,
             max_in_flight: common.max_in_flight.unwrap_or(DEFAULT_MAX_IN_FLIGHT),
             connection_lifetime: common
                 .connection_lifetime

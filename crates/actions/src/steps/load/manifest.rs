@@ -41,7 +41,7 @@ const LEASE: TimeDelta = TimeDelta::hours(4);
 /// `activeDeadlineSeconds` of the pod. This field can only be lowered, so it stops a worker, but can't be its lease.
 const NO_DEADLINE: u64 = 10 * 365 * 24 * 3_600;
 /// User of a script. The kubelet refuses an image with the user root or with a user name, such as that of Locust.
-const SCRIPT_USER: u32 = 65_532;
+pub(super) const SCRIPT_USER: u32 = 65_532;
 
 /// Part of a load that a new worker gets.
 #[derive(Clone, Debug, Default)]
@@ -78,9 +78,7 @@ pub fn worker_manifest(
     settings: &StepSettings,
     assignment: &Assignment,
 ) -> Result<Value, StepResult> {
-    let (Some(plan), Action::Load(fields)) = (&step.load, &step.action) else {
-        return Err(StepResult::failed(Reason::Invalid, format!("{}: must be a load", step.field)));
-    };
+    let (plan, spec) = evaluate_load(step, scope)?;
     let invalid = |problem: String| StepResult::failed(Reason::Invalid, format!("{}.{problem}", plan.field));
     if let Some(limit) = settings.max_workers.filter(|limit| plan.workers > *limit) {
         return Err(invalid(format!(
@@ -90,7 +88,6 @@ pub fn worker_manifest(
     let image = settings.helper_image.as_deref().ok_or_else(|| {
         invalid("workers: require the operator's image; the administrator can set it with --helper-image".into())
     })?;
-    let spec = evaluate(plan, fields, &step.action.templates(), scope)?;
     let mut inputs = Inputs::default();
     let config = Config {
         worker: assignment.index,
@@ -148,7 +145,16 @@ pub fn worker_manifest(
         .map_err(invalid)
 }
 
-/// Returns the fields of a load with their expressions evaluated.
+/// Returns the load of a step, and its fields with their expressions evaluated.
+pub(in crate::steps) fn evaluate_load<'a>(
+    step: &'a StepPlan,
+    scope: &Scope,
+) -> Result<(&'a LoadPlan, LoadSpec), StepResult> {
+    let (Some(plan), Action::Load(fields)) = (&step.load, &step.action) else {
+        return Err(StepResult::failed(Reason::Invalid, format!("{}: must be a load", step.field)));
+    };
+    Ok((plan, evaluate(plan, fields, &step.action.templates(), scope)?))
+}
 fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope) -> Result<LoadSpec, StepResult> {
     let rendered = render_json(templates, scope);
     let mut rendered =
@@ -182,7 +188,7 @@ fn sets_user(spec: &LoadSpec) -> bool {
     spec.template.as_ref().is_some_and(|template| has(template, "runAsUser") || has(template, "runAsNonRoot"))
 }
 
-fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, script_user: u32) -> Value {
+pub(super) fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, script_user: u32) -> Value {
     let resources = |memory, max_cpu, max_memory| {
         let default =
             json!({"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": max_cpu, "memory": max_memory}});
@@ -251,7 +257,7 @@ fn add_volumes(pod: &mut Value, script: &Script) {
 }
 
 /// Adds the volume with keys of Secrets and ConfigMaps. The kubelet updates its files, unlike variables.
-fn add_values(pod: &mut Value, sources: &[ValueSource]) {
+pub(super) fn add_values(pod: &mut Value, sources: &[ValueSource]) {
     let project = |(index, source): (usize, &ValueSource)| {
         let secret = source.secret_key_ref.as_ref().map(|key| ("secret", key));
         let (kind, key) = secret.or(source.config_map_key_ref.as_ref().map(|key| ("configMap", key)))?;

@@ -3,6 +3,7 @@
 //! This folder may use [`pod`](super::pod) and `soak-load`.
 
 mod config;
+mod dose;
 mod manifest;
 mod secrets;
 mod worker;
@@ -16,6 +17,8 @@ use super::{
 use soak_api::spec::step::{LoadStep, ResourceRef};
 use soak_plan::StepObservation;
 
+pub(crate) use dose::{DosePod, DoseSource};
+pub(super) use manifest::evaluate_load;
 pub use manifest::{Assignment, worker_manifest};
 pub use worker::{Supervisor, WorkerHandle};
 

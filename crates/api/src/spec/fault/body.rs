@@ -4,8 +4,8 @@ use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DeleteFault, DnsFault, FaultLifetime, FaultSpec, NetworkFault, NodeFault, PatchFault, PodKillFault, ProcessFault,
-    ResourceFault, ScaleFault, StressFault, ToxiproxyFault, VolumeFillFault,
+    ClientsFault, DeleteFault, DnsFault, FaultLifetime, FaultSpec, NetworkFault, NodeFault, PatchFault, PodKillFault,
+    ProcessFault, ResourceFault, ScaleFault, StressFault, ToxiproxyFault, VolumeFillFault,
 };
 use crate::{each_fault, fault_kinds};
 

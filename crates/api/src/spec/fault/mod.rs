@@ -3,6 +3,7 @@
 //! This folder may use the other specs, but no status.
 
 mod body;
+mod clients;
 mod delete;
 mod dns;
 mod network;
@@ -17,6 +18,7 @@ mod toxiproxy;
 mod volume_fill;
 
 pub use body::{Fault, FaultBody, FaultType};
+pub use clients::{ClientBehavior, ClientsFault};
 pub use delete::DeleteFault;
 pub use dns::DnsFault;
 pub use network::{ConnectionFault, NetworkFault, PartitionMode, PeerService};
@@ -50,6 +52,8 @@ macro_rules! fault_kinds {
             /// Fault that cuts pods off from their peers, breaks their connections, or adds delay, loss or a limit of the bandwidth. The
             /// default mode requires a helper pod on the node.
             network "network" Network(NetworkFault);
+            /// Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+            clients "clients" Clients(ClientsFault);
             /// Fault that lets the DNS lookups of pods time out. Requires a helper pod on the node.
             dns "dns" Dns(DnsFault);
             /// Fault that adds a toxic to proxies of a Toxiproxy server, or disables the proxies.
@@ -94,6 +98,8 @@ pub enum FaultLifetime {
     Instant,
     /// The fault lasts until it is reverted, so `duration` is required.
     UntilReverted,
+    /// The fault ends by itself within this time, and `duration` is ignored.
+    UntilDone(crate::Duration),
 }
 
 /// Properties of a fault kind that are needed to plan an injection. `crates/actions/src/faults` contains the code that injects and reverts

@@ -26,7 +26,7 @@ pub enum PartitionMode {
     EphemeralContainer,
 }
 
-/// What happens to the connections with the peers.
+/// Effect on the connections with the peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConnectionFault {
     /// Packets are dropped in both directions, and flow again after the fault.

@@ -24,6 +24,10 @@ pub struct InjectStep {
 impl InjectStep {
     /// Name of the output with the recovery time. The output is missing if the system has not recovered.
     pub const TIME_TO_RECOVER: &str = "timeToRecoverSeconds";
+    /// Name of the output with the time until the load in `recovery.load` has recovered. It is missing if the load has not.
+    pub const LOAD_RECOVERY: &str = "loadRecoverySeconds";
+    /// Name of the output with the number of target pods that are not ready, for a step that waits for a load.
+    pub const UNREADY_TARGETS: &str = "unreadyTargets";
     /// Name of the output with the start of the fault.
     pub const INJECTED_AT: &str = "injectedAt";
     /// Name of the output with the end of a fault that lasts until it is reverted.

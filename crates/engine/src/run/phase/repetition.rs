@@ -89,7 +89,10 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
         _ => None,
     };
     let sums: Vec<_> = FaultFigures::COUNTS.iter().filter_map(sum).collect();
-    outputs.extend(step.outputs.clone().into_iter().chain(sums));
+    let earlier = outputs.get(InjectStep::LOAD_RECOVERY).and_then(OutputValue::as_number);
+    let slowest = earlier.into_iter().chain(number(InjectStep::LOAD_RECOVERY)).reduce(f64::max);
+    let slowest = slowest.map(|seconds| (InjectStep::LOAD_RECOVERY.to_owned(), OutputValue::Number(seconds)));
+    outputs.extend(step.outputs.clone().into_iter().chain(sums).chain(slowest));
     outputs.insert(InjectStep::INJECTIONS.into(), OutputValue::Integer(count + 1));
     outputs.insert(InjectStep::INJECTED_AT.into(), OutputValue::Text(first.to_rfc3339()));
     outputs.insert(InjectStep::ACTIVE_SECONDS.into(), OutputValue::Number(active));

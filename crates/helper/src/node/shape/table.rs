@@ -248,7 +248,7 @@ impl Table {
     }
 }
 
-/// Returns the conditions of the packets that pass, whatever their peer is.
+/// Returns the conditions of the packets that stay unaffected, whatever their peer is.
 fn exceptions(direction: Direction, rules: &Rules<'_>) -> Vec<Condition> {
     let Traffic { except, outgoing, .. } = rules.traffic;
     let mut all = vec![is::is_after(rules.until), is::is_loopback(direction)];

@@ -6,7 +6,11 @@ use crate::report::{
     document::{FaultSummary, Report},
     sentences::format::{self, NONE, count, duration, latency, share},
 };
-use soak_api::records::{FaultCounts, Figures, LoadRecord, RequestsRecord};
+use soak_api::{
+    MetricName,
+    records::{FaultCounts, Figures, LoadRecord, RequestsRecord},
+    spec::step::InjectStep,
+};
 
 /// Table without empty columns.
 #[derive(Serialize)]
@@ -55,6 +59,8 @@ pub(super) fn fault_table(report: &Report) -> Table {
         let worst = effects.max_by_key(|it| it.failed_requests);
         let recovery =
             |seconds: Option<f64>| if fault.lacks_recovery { NONE.to_owned() } else { or_none(seconds.map(duration)) };
+        let load_recovery = MetricName::Output { step, output: InjectStep::LOAD_RECOVERY };
+        let load_recovery = report.metrics.iter().find(|metric| MetricName::parse(&metric.name) == load_recovery);
         let cells =
             [
                 share(*failed_cycles, *cycles),
@@ -62,6 +68,7 @@ pub(super) fn fault_table(report: &Report) -> Table {
                 recovery(fault.median_recovery_seconds),
                 recovery(fault.median_after_revert_seconds),
                 recovery(fault.max_recovery_seconds),
+                or_none(load_recovery.map(|metric| duration(metric.max))),
                 or_none((!report.loads.is_empty()).then(|| count(*failed_requests))),
                 or_none(worst.filter(|it| it.failed_requests > 0).map(|it| duration(it.longest_failing_seconds))),
                 or_none(worst.map(|it| {
@@ -76,6 +83,7 @@ pub(super) fn fault_table(report: &Report) -> Table {
         "median recovery",
         "of that, after the revert",
         "longest recovery",
+        "longest wait for the load",
         "failed requests",
         "failing for up to",
         "P99 before → during",

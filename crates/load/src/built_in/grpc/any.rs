@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use prost::Message;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value, prost_types::Any};
 
-/// Maximum depth of `Any` in `Any`. Each level is decoded anew, so the recursion limit of the decoder doesn't apply.
+/// Maximum depth of `Any` in `Any`. Each level is decoded separately, so the recursion limit of the decoder doesn't apply.
 const MAX_DEPTH: usize = 8;
 
 /// Adds the full names of the types that a JSON value names in `@type`.

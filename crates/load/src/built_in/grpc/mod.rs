@@ -64,13 +64,20 @@ impl Call {
         self.description.get_or_try_init(|| Box::pin(describe())).await.map(Box::as_ref)
     }
 
-    /// Sends the call with a number. `seed` determines its random values.
+    /// Returns the message of the call with a number. `seed` determines its random values.
+    pub async fn body(&self, client: &Client, number: u64, seed: u64) -> Result<Bytes, Failure> {
+        match self.describe(client).await? {
+            Description { constant: Some(body), .. } => Ok(body.clone()),
+            Description { schema, .. } => {
+                self.encode(client, schema, &self.request.body.render(number, seed, false)).await
+            }
+        }
+    }
+
+    /// Sends that call.
     pub async fn send(&self, client: &Client, number: u64, seed: u64) -> Result<Success, Failure> {
-        let Description { schema, constant } = self.describe(client).await?;
-        let body = match constant {
-            Some(body) => body.clone(),
-            None => self.encode(client, schema, &self.request.body.render(number, seed, false)).await?,
-        };
+        let Description { schema, .. } = self.describe(client).await?;
+        let body = self.body(client, number, seed).await?;
         let reply = wire::exchange(client, || self.request.head.build(number, seed, body.clone())).await?;
         if !self.request.expected_status.contains(&(reply.status.code() as u16)) {
             return Err(wire::report_status(client, &reply.status));

@@ -37,7 +37,7 @@ pub(super) struct Reflection<'a> {
 }
 
 enum Response {
-    /// Encoded files. There are none if the server has not found the name.
+    /// Encoded files. The list is empty if the server has not found the name.
     Files(Vec<Vec<u8>>),
     /// The server lacks this version of the protocol.
     Unimplemented,

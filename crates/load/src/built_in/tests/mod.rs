@@ -1,5 +1,6 @@
 //! Tests of the built-in generator against servers on loopback.
 
+mod clients;
 mod credentials;
 mod grpc;
 mod grpc_libraries;

@@ -51,7 +51,7 @@ fn workload(pod: &ObjectMeta) -> Option<String> {
 }
 
 impl Neighbors {
-    /// Reads a namespace. Without the permission to list Services, there are none.
+    /// Reads a namespace. Without the permission to list Services, the result has no Services.
     pub(super) async fn read(client: &Client, namespace: &str) -> Result<Self, ApiFailure> {
         let mut this = Self::default();
         match this.read_services(client, namespace).await {

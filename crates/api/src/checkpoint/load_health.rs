@@ -1,0 +1,37 @@
+//! Health of a load for whose recovery a step waits. Times are milliseconds since 1970, by the clocks of the workers.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use soak_analysis::load::Tally;
+
+/// Comparison of the latest seconds of a load with its normal state. Its size depends on neither the rate nor the time.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LoadHealth {
+    /// Requests before the first fault of the run.
+    pub normal: Tally,
+    /// Whether that fault has started.
+    pub is_disturbed: bool,
+    /// Latest seconds, by their ends in seconds since 1970.
+    pub seconds: BTreeMap<i64, LoadSecond>,
+    /// Time since which the load is healthy. Unset while it isn't.
+    pub healthy_since: Option<i64>,
+    /// End of the latest time in which the load was not healthy.
+    pub unhealthy_at: Option<i64>,
+    /// End of the latest time that was judged.
+    pub judged_until: i64,
+}
+
+/// Requests of all workers in one second.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LoadSecond {
+    /// Requests that have ended.
+    pub ended: Tally,
+    /// Number of requests that were due. Zero for a script, which counts only its iterations.
+    pub due: u64,
+    /// Whether a script has waited in vain for any response.
+    pub was_unanswered: bool,
+}

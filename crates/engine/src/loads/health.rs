@@ -1,0 +1,126 @@
+//! Decides with each tick whether the last seconds of a load were normal, compared with the time before the first fault.
+
+#![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+
+use soak_analysis::load::{Tally, Tick};
+use soak_api::checkpoint::LoadHealth;
+
+/// Time for which a load must be healthy, in seconds.
+pub(crate) const HEALTHY_SECONDS: u8 = 5;
+/// Share of the requests that can fail in addition to the normal one.
+const EXTRA_FAILURES: f64 = 0.01;
+/// A P95 is healthy up to this multiple of the normal one, and up to this many seconds above it.
+const LATENCY_FACTOR: f64 = 3.0;
+const LATENCY_SECONDS: f64 = 0.1;
+
+/// Way in which the last seconds differ from normal.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Symptom {
+    /// Too many requests fail, with the most frequent cause.
+    Failures { share: f64, cause: String },
+    /// Requests get no response, but have not timed out yet.
+    Hanging,
+    /// The P95 is too high, in seconds.
+    Slow { p95: f64, normal: f64 },
+}
+
+/// Adds a tick, whose requests are in `tally`. Only the built-in generator has the number of requests that were `due`.
+pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64, is_in_fault: bool) {
+    health.is_disturbed |= is_in_fault;
+    if !health.is_disturbed {
+        health.normal.merge(&tally.coarse());
+    }
+    let second = health.seconds.entry(tick.until.div_euclid(1_000)).or_default();
+    second.ended.merge(&Tally { causes: tally.causes.clone(), ..tally.coarse() });
+    second.due = second.due.saturating_add(due);
+    second.was_unanswered |= tick.unanswered > 0;
+    let Some(last) = health.seconds.keys().next_back().copied() else { return };
+    let first = last - i64::from(HEALTHY_SECONDS) + 1;
+    health.seconds = health.seconds.split_off(&first);
+    // A load that sends nothing proves nothing.
+    let has_sent = health.seconds.values().any(|it| it.ended.requests > 0 || it.due > 0 || it.was_unanswered);
+    if !has_sent || health.seconds.len() + 1 < HEALTHY_SECONDS.into() {
+        health.healthy_since = None;
+        return;
+    }
+    health.judged_until = health.judged_until.max(tick.until);
+    if find_symptom(health).is_some() {
+        (health.healthy_since, health.unhealthy_at) = (None, Some(health.judged_until));
+    } else {
+        health.healthy_since.get_or_insert(health.judged_until - 1_000 * i64::from(HEALTHY_SECONDS));
+    }
+}
+
+/// Returns how the last seconds differ from normal, or `None` if they are healthy.
+pub(crate) fn find_symptom(health: &LoadHealth) -> Option<Symptom> {
+    let ended = Tally::sum(health.seconds.values().map(|it| &it.ended));
+    let share = ended.failure_rate().unwrap_or(0.0);
+    if share > health.normal.failure_rate().unwrap_or(0.0) + EXTRA_FAILURES {
+        let cause = ended.causes.iter().max_by_key(|(_, count)| **count).map(|(cause, _)| cause.clone());
+        return Some(Symptom::Failures { share, cause: cause.unwrap_or_default() });
+    }
+    let normal = health.normal.latency().quantile(0.95);
+    let limit = normal.map_or(1.0, |normal| (LATENCY_FACTOR * normal).max(normal + LATENCY_SECONDS));
+    // A request that hangs counts nowhere until its timeout. Healthy ones are in flight for at most the limit.
+    let due: f64 = health.seconds.values().map(|it| it.due as f64).sum();
+    let in_flight = (due * limit / f64::from(HEALTHY_SECONDS)).ceil();
+    let is_behind = due - ended.requests as f64 > in_flight + due * EXTRA_FAILURES;
+    if is_behind || health.seconds.values().any(|it| it.was_unanswered) {
+        return Some(Symptom::Hanging);
+    }
+    let (p95, normal) = ended.latency().quantile(0.95).zip(normal)?;
+    (p95 > limit).then_some(Symptom::Slow { p95, normal })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Requests of one second: those that succeed with their milliseconds, those that fail, and those that hang.
+    #[derive(Clone, Copy)]
+    struct Second(u64, u64, u64, u64);
+
+    const CALM: Second = Second(100, 10, 0, 0);
+
+    /// Returns the symptom after 20 normal seconds and 5 others.
+    fn symptom(normal: Second, later: Second) -> Option<Symptom> {
+        let mut health = LoadHealth::default();
+        for number in 0..25 {
+            let Second(succeeded, milliseconds, failed, hanging) = if number < 20 { normal } else { later };
+            let mut tally = Tally::default();
+            for request in 0..succeeded + failed {
+                tally.record(Duration::from_millis(milliseconds), (request < failed).then_some("HTTP429"));
+            }
+            let tick = Tick { from: 1_000 * number, until: 1_000 * (number + 1), ..Tick::default() };
+            add(&mut health, &tick, &tally, tally.requests + hanging, number >= 20);
+        }
+        let symptom = find_symptom(&health);
+        assert_eq!(health.healthy_since.is_some(), symptom.is_none() && later.0 > 0);
+        symptom
+    }
+
+    #[test]
+    fn load_is_compared_with_its_own_normal_state() {
+        for (normal, later) in [
+            (CALM, CALM),
+            (CALM, Second(100, 80, 0, 0)),
+            (Second(100, 400, 0, 0), Second(100, 900, 0, 0)),
+            (Second(90, 10, 10, 0), Second(90, 10, 10, 0)),
+            (CALM, Second(0, 0, 0, 0)),
+        ] {
+            assert_eq!(symptom(normal, later), None);
+        }
+        assert_eq!(
+            symptom(CALM, Second(98, 10, 2, 0)),
+            Some(Symptom::Failures { share: 0.02, cause: "HTTP429".into() })
+        );
+        assert!(matches!(symptom(CALM, Second(100, 200, 0, 0)), Some(Symptom::Slow { .. })));
+    }
+
+    #[test]
+    fn fast_responses_of_one_pod_do_not_hide_hanging_pod() {
+        assert_eq!(symptom(CALM, Second(90, 10, 0, 10)), Some(Symptom::Hanging));
+    }
+}

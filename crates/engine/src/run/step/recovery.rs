@@ -1,0 +1,171 @@
+//! Wait of an `inject` step until a load has recovered from its fault. Only the run sees the load, so the injection can't judge this.
+
+mod sentence;
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::{StepInput, set_message, stop};
+use crate::{Context, loads::health};
+use soak_api::{
+    Reason,
+    checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
+    spec::step::InjectStep,
+};
+use soak_plan::{
+    StepResult,
+    run::{LoadRecovery, Trouble},
+};
+
+/// Time by which the ticks of a load that sends can be late.
+const TICK_DELAY: TimeDelta = TimeDelta::seconds(30);
+/// Output with what was still wrong at the timeout. The result of dead connections comes later, when their reset has cured it.
+const SYMPTOM: &str = "loadSymptom";
+/// Output with the time for which a healthy load has waited for a target, until the result replaces it.
+const UNREADY_SECONDS: &str = "unreadySeconds";
+
+type Outputs = BTreeMap<String, OutputValue>;
+
+enum Judgment {
+    Waiting,
+    /// The load has recovered after this many seconds.
+    Recovered(f64),
+    /// The timeout has passed, and this is still wrong.
+    NotRecovered(String),
+    /// The load has not sent enough for a judgment.
+    Silent,
+}
+
+/// Time in which a load must recover.
+#[derive(Clone, Copy)]
+struct Period {
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+}
+
+/// Ends a fault that lasts until the recovery, once that is decided. Its outputs keep the judgment until the result arrives.
+pub(super) fn watch_active_fault(
+    input: &StepInput<'_>,
+    step: &mut StepStatus,
+    is_unready: bool,
+    context: &mut Context<'_>,
+) {
+    let Some(recovery) = input.plan.load_recovery.as_ref().filter(|it| it.trouble.lasts_until_recovery()) else {
+        return;
+    };
+    let Some(fault) = step.fault().filter(|_| step.state == StepState::Active) else { return };
+    let period = Period { from: fault.injected_at, until: fault.injected_at + recovery.timeout.as_chrono() };
+    let (name, value) = match judge(recovery, period, is_unready, step, context) {
+        Judgment::Recovered(seconds) => (InjectStep::LOAD_RECOVERY, OutputValue::Number(seconds)),
+        Judgment::NotRecovered(symptom) => (SYMPTOM, OutputValue::Text(symptom)),
+        Judgment::Waiting | Judgment::Silent => return,
+    };
+    step.outputs.insert(name.into(), value);
+    stop(input, step, context);
+}
+
+/// Adds the recovery to the result of an injection that has ended. Returns `None` while the step must wait.
+pub(super) fn complete(
+    input: &StepInput<'_>,
+    step: &mut StepStatus,
+    mut result: StepResult,
+    context: &mut Context<'_>,
+) -> Option<StepResult> {
+    let is_stopped = step.state == StepState::Stopping;
+    let has_failed = result.failure.as_ref().is_some_and(|it| !(is_stopped && it.reason == Reason::Aborted));
+    let fault = StepFault::from_outputs(&result.outputs).filter(|_| !has_failed);
+    let Some((recovery, fault)) = input.plan.load_recovery.as_ref().zip(fault) else { return Some(result) };
+    let period = period(recovery, fault, &result.outputs);
+    let unready = result.outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
+    let judgment = match (step.outputs.get(InjectStep::LOAD_RECOVERY), step.outputs.get(SYMPTOM)) {
+        (Some(OutputValue::Number(seconds)), _) => Judgment::Recovered(*seconds),
+        (_, Some(OutputValue::Text(symptom))) => Judgment::NotRecovered(symptom.clone()),
+        _ => judge(recovery, period, unready > Some(0.0), step, context),
+    };
+    let load = &recovery.load;
+    match judgment {
+        Judgment::Waiting if !is_stopped => {
+            step.outputs.extend(result.outputs.remove_entry(InjectStep::INJECTED_AT));
+            step.running_at.get_or_insert(fault.injected_at);
+            (step.has_started, step.ready) = (true, input.plan.background);
+            set_message(step, Reason::None, &format!("waiting until load {load} has recovered"));
+            return None;
+        }
+        Judgment::Waiting => add_shortfall(&mut result, format!("its phase ended before load {load} had recovered")),
+        Judgment::Silent => {
+            result.outputs.insert(InjectStep::HAD_EFFECT.into(), OutputValue::Bool(false));
+            add_shortfall(&mut result, format!("load {load} sent no requests, so its recovery wasn't tested"));
+        }
+        Judgment::Recovered(seconds) => {
+            result.outputs.insert(InjectStep::LOAD_RECOVERY.into(), OutputValue::Number(seconds));
+            let unhealthy_at = context.loads.health.get(load).and_then(|it| it.unhealthy_at);
+            let was_noticed = unhealthy_at > step.started_at.map(|at| at.timestamp_millis());
+            if !was_noticed && matches!(recovery.trouble, Trouble::Connections(_) | Trouble::OtherNetwork) {
+                add_shortfall(
+                    &mut result,
+                    format!(
+                        "load {load} never noticed it, so the recovery wasn't tested; add a request that needs the peers"
+                    ),
+                );
+            }
+        }
+        Judgment::NotRecovered(symptom) => {
+            let message = sentence::not_recovered(recovery, &result.outputs, period.until - period.from, &symptom);
+            result.failure = Some(Failure { reason: Reason::NotRecovered, message, ..Failure::default() });
+        }
+    }
+    Some(result)
+}
+
+fn period(recovery: &LoadRecovery, fault: StepFault, outputs: &Outputs) -> Period {
+    let active = outputs.get(InjectStep::ACTIVE_SECONDS).and_then(OutputValue::as_number);
+    let active =
+        active.and_then(|seconds| TimeDelta::from_std(std::time::Duration::try_from_secs_f64(seconds).ok()?).ok());
+    let ended_at = fault.injected_at + active.unwrap_or_default().min(TimeDelta::days(365));
+    let timeout = recovery.timeout.as_chrono();
+    if !recovery.trouble.lasts_until_recovery() {
+        return Period { from: ended_at, until: ended_at + timeout };
+    }
+    // The reset at the end cures any client.
+    let last_chance = (ended_at - TimeDelta::seconds(health::HEALTHY_SECONDS.into())).max(fault.injected_at);
+    Period { from: fault.injected_at, until: last_chance.min(fault.injected_at + timeout) }
+}
+
+fn judge(
+    recovery: &LoadRecovery,
+    period: Period,
+    is_unready: bool,
+    step: &mut StepStatus,
+    context: &mut Context<'_>,
+) -> Judgment {
+    let unknown = LoadHealth::default();
+    let health = context.loads.health.get(&recovery.load).unwrap_or(&unknown);
+    let (from, until) = (period.from.timestamp_millis(), period.until.timestamp_millis());
+    let window = 1_000 * i64::from(health::HEALTHY_SECONDS);
+    let seconds = |at: i64| TimeDelta::milliseconds(at - from).as_seconds_f64();
+    let recovered_at =
+        health.healthy_since.map(|since| since.max(from)).filter(|at| at + window <= health.judged_until);
+    match recovered_at {
+        Some(_) if is_unready => {
+            step.outputs.insert(UNREADY_SECONDS.into(), OutputValue::Number(seconds(health.judged_until)));
+        }
+        // After an outage of the operator, the ticks can show a recovery that came too late.
+        Some(at) if at > until => return Judgment::NotRecovered("it had not recovered yet".into()),
+        Some(at) => {
+            let unready = step.outputs.get(UNREADY_SECONDS).and_then(OutputValue::as_number);
+            return Judgment::Recovered(seconds(at).max(unready.unwrap_or(0.0)));
+        }
+        None => {}
+    }
+    if health.judged_until >= until + window {
+        return Judgment::NotRecovered(sentence::symptom(health::find_symptom(health)));
+    }
+    let silent_at = context.resumed_at().map_or(period.until, |at| at.max(period.until)) + TICK_DELAY;
+    if context.has_reached(silent_at) { Judgment::Silent } else { Judgment::Waiting }
+}
+
+/// Adds a shortfall, unless the injection has one that explains more.
+fn add_shortfall(result: &mut StepResult, message: String) {
+    result.outputs.entry(InjectStep::SHORTFALL.into()).or_insert(OutputValue::Text(message));
+}

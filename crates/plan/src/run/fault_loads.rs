@@ -1,0 +1,138 @@
+//! Loads to which the fault of an `inject` step refers: the one that must recover, and the one whose requests its clients send.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Plan, StepPlan};
+use crate::PlanError;
+use soak_api::{
+    Duration,
+    spec::fault::{ClientBehavior, ConnectionFault},
+};
+
+/// Common circuit breakers stay open for a minute.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(90);
+/// Time for which dead connections outlast the timeout, so that the run can judge its last seconds.
+const JUDGMENT_SECONDS: u64 = 60;
+
+/// Load for whose recovery a step waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadRecovery {
+    pub load: String,
+    pub timeout: Duration,
+    pub trouble: Trouble,
+}
+
+/// Kind of a fault, as far as the recovery depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    Connections(ConnectionFault),
+    OtherNetwork,
+    Clients(ClientBehavior),
+    Other,
+}
+
+impl Trouble {
+    fn of(template: &Value) -> Self {
+        if let Ok(fault) = ConnectionFault::deserialize(&template["network"]["connections"]) {
+            return Self::Connections(fault);
+        }
+        if template["network"].is_object() {
+            return Self::OtherNetwork;
+        }
+        ClientBehavior::deserialize(&template["clients"]["behavior"]).map_or(Self::Other, Self::Clients)
+    }
+
+    /// Returns whether the load must recover while the fault lasts. The fault then ends.
+    pub const fn lasts_until_recovery(self) -> bool {
+        matches!(self, Self::Connections(ConnectionFault::Dead))
+    }
+}
+
+impl LoadRecovery {
+    /// Returns what `recovery.load` in the template of a step asks for. `path` is that of the template.
+    pub(super) fn parse(template: &Value, path: &str) -> Result<Option<Self>, PlanError> {
+        let Some(load) = template["recovery"]["load"].as_str() else { return Ok(None) };
+        let timeout = Option::<Duration>::deserialize(&template["recovery"]["timeout"]).map_err(|_| {
+            PlanError::new(
+                format!("{path}.recovery.timeout"),
+                "must be a duration such as 90s, because the run waits for a load",
+            )
+        })?;
+        Ok(Some(Self {
+            load: load.into(),
+            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
+            trouble: Trouble::of(template),
+        }))
+    }
+
+    /// Removes from the spec of an injection what only the run can judge.
+    pub fn remove_from(template: &mut Value) {
+        let Ok(Some(this)) = Self::parse(template, "") else { return };
+        let Some(spec) = template.as_object_mut() else { return };
+        let Some(recovery) = spec.get_mut("recovery").and_then(Value::as_object_mut) else { return };
+        recovery.remove("load");
+        if recovery.keys().all(|field| field == "timeout") {
+            spec.remove("recovery");
+        }
+        if this.trouble.lasts_until_recovery() {
+            let longest = Duration::from_secs(this.timeout.as_std().as_secs().saturating_add(JUDGMENT_SECONDS));
+            spec.entry("duration").or_insert_with(|| json!(longest));
+        }
+    }
+}
+
+/// Returns the `clients` faults in the template of an injection.
+pub fn clients_faults(template: &mut Value) -> Vec<&mut Value> {
+    let Some(spec) = template.as_object_mut() else { return Vec::new() };
+    let mut faults = Vec::new();
+    for (field, value) in spec {
+        match (field.as_str(), value) {
+            ("clients", fault) => faults.push(fault),
+            ("alternatives", Value::Array(all)) => faults.extend(all.iter_mut().filter_map(|it| it.get_mut("clients"))),
+            _ => {}
+        }
+    }
+    faults
+}
+
+/// Checks the names of the loads that faults refer to, and gives each step the loads of its clients.
+pub(super) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
+    let load_steps = plan.loads.iter().filter_map(|load| plan.load_step(&load.name));
+    let load_steps: Vec<Arc<StepPlan>> = load_steps.cloned().map(Arc::new).collect();
+    let find = |name: &str, field: String| {
+        load_steps.iter().find(|step| step.path == name).cloned().ok_or_else(|| {
+            let known = load_steps.iter().map(|step| step.path.as_str()).collect::<Vec<_>>().join(", ");
+            PlanError::new(field, format!("the run has no load {name} (available: {known})"))
+        })
+    };
+    let phases = plan.setup.iter_mut().chain(&mut plan.phases).chain(&mut plan.cleanup);
+    for step in phases.flat_map(|phase| &mut phase.steps) {
+        let Some(mut template) = step.action.injection().cloned() else { continue };
+        let path = step.template_path();
+        step.load_recovery = LoadRecovery::parse(&template, &path)?;
+        if let Some(recovery) = &step.load_recovery {
+            find(&recovery.load, format!("{path}.recovery.load"))?;
+        }
+        for name in clients_faults(&mut template).into_iter().filter_map(|fault| fault["load"].as_str()) {
+            step.client_loads.push(find(name, format!("{path}.clients.load"))?);
+        }
+    }
+    Ok(plan)
+}
+
+impl StepPlan {
+    fn template_path(&self) -> String {
+        format!("{}{}.template", self.field, if self.timing.is_some() { "" } else { ".inject" })
+    }
+}
+
+impl Plan {
+    /// Returns whether a step waits for the recovery of a load.
+    pub fn awaits_recovery_of(&self, load: &str) -> bool {
+        let mut steps = self.setup.iter().chain(&self.phases).chain(&self.cleanup).flat_map(|phase| &phase.steps);
+        steps.any(|step| step.load_recovery.as_ref().is_some_and(|it| it.load == load))
+    }
+}
