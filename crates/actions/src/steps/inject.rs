@@ -85,8 +85,10 @@ fn escape_expressions(value: &mut Value) {
 
 /// Adds a watch of the targets to a step that waits for the recovery of a load. The watches of the step are on the operator's cluster.
 async fn watch_targets(step: &InjectStep, ctx: &StepContext<'_>, mut started: StartedStep) -> StartedStep {
-    let is_needed = ctx.step.load_recovery.is_some() && ctx.kubeconfig.is_none();
-    let Some(handle) = started.handle.as_mut().filter(|_| is_needed) else { return started };
+    if ctx.step.load_recovery.is_none() || ctx.kubeconfig.is_some() {
+        return started;
+    }
+    let Some(handle) = started.handle.as_mut() else { return started };
     let namespace = step.template["target"]["namespace"].as_str().map(str::to_owned);
     let reference = ResourceRef { api_version: "v1".into(), kind: "Pod".into(), name: "any".into(), namespace };
     if let Ok(pods) = ctx.resolve(&reference).await {

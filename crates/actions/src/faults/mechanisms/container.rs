@@ -204,7 +204,7 @@ async fn try_revert(ctx: &FaultContext<'_>, entry: &JournalEntry, name: &str) ->
             // The container ends by itself after the duration, and each stopper stays in the spec of the pod.
             let end = entry.injected_at.zip(ctx.plan).map(|(start, plan)| start + plan.duration.as_chrono());
             let is_ending = end.is_some_and(|at| (at - STOP_TIME..at + EXIT_TIME).contains(&clock::now()));
-            if let Some(stopper) = ephemeral::stopper(&pod, name).filter(|_| !is_ending) {
+            if !is_ending && let Some(stopper) = ephemeral::stopper(&pod, name) {
                 add(&client, &pod, &stopper, WriteMode::Normal).await?;
             }
             retry("the ephemeral container is ending")

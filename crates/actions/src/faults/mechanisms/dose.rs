@@ -5,7 +5,10 @@ use kube::api::DynamicObject;
 use serde::Deserialize;
 
 use super::created;
-use crate::{declared_containers, faults::FaultContext};
+use crate::{
+    declared_containers,
+    faults::{FaultContext, revert_failure},
+};
 use soak_api::{
     spec::fault::Fault,
     status::injection::{FaultFigures, FaultObject},
@@ -24,7 +27,10 @@ fn is_clients_fault(ctx: &FaultContext<'_>) -> bool {
 
 /// Returns the start of a worker, or `None` for other objects. A short dose can be over before the operator sees its worker run.
 pub(super) fn started_at(ctx: &FaultContext<'_>, pod: &DynamicObject) -> Option<DateTime<Utc>> {
-    let state = &declared_containers::statuses(pod).next().filter(|_| is_clients_fault(ctx))?["state"];
+    if !is_clients_fault(ctx) {
+        return None;
+    }
+    let state = &declared_containers::statuses(pod).next()?["state"];
     let started =
         ["running", "terminated"].into_iter().find_map(|it| DateTime::<Utc>::deserialize(&state[it]["startedAt"]).ok());
     let now = clock::now();
@@ -36,15 +42,57 @@ pub(crate) async fn collect(ctx: &FaultContext<'_>, worker: &FaultObject) -> Opt
     if !is_clients_fault(ctx) {
         return None;
     }
-    let client = ctx.resolve(&worker.object).await.ok()?;
-    let pod = client.get().await.ok()?.filter(|pod| created::is_owned(ctx, pod))?;
+    // After a failed read, the usual revert could delete the worker with its figures.
+    let client = match ctx.resolve(&worker.object).await {
+        Ok(client) => client,
+        Err(failure) => return Some(revert_failure(ctx, &worker.object, &failure).await),
+    };
+    let pod = match client.get().await {
+        Ok(pod) => pod.filter(|pod| created::is_owned(ctx, pod))?,
+        Err(failure) => return Some(revert_failure(ctx, &worker.object, &failure).await),
+    };
     let end = &declared_containers::statuses(&pod).next()?["state"]["terminated"];
     let reported: FaultFigures = serde_json::from_str(end["message"].as_str()?).ok()?;
     let at = DateTime::<Utc>::deserialize(&end["finishedAt"]).unwrap_or_else(|_| clock::now());
     if let Err(failure) = client.delete_by_uid(uid(&pod), Some(0)).await {
-        return Some(crate::faults::revert_failure(ctx, &worker.object, &failure).await);
+        return Some(revert_failure(ctx, &worker.object, &failure).await);
     }
     let error = reported.error.map(|error| text::cut(&error, text::MESSAGE));
     let figures = FaultFigures { clients: reported.clients, error, ..FaultFigures::default() };
     Some(EntryObservation::HelperExited { at, has_lost_target: false, figures: Some(Box::new(figures)) })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::faults::tests::with_fault;
+    use soak_api::names::label;
+
+    #[tokio::test]
+    async fn figures_of_worker_outlast_failed_read() {
+        let end = json!({"name": "main", "state": {"terminated": {"message": r#"{"clients": 7}"#}}});
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": "worker", "uid": "u", "labels": {label::INJECTION_UID: "i"}},
+            "status": {"containerStatuses": [end]},
+        });
+        let error =
+            json!({"kind": "Status", "status": "Failure", "code": 400, "reason": "BadRequest", "message": "no"});
+        let has_failed = AtomicBool::new(false);
+        let object = json!({"apiVersion": "v1", "kind": "Pod", "namespace": "n", "name": "worker", "uid": "u"});
+        let worker = FaultObject { object: serde_json::from_value(object).unwrap(), manifest: json!({}) };
+        let (first, second) = with_fault(
+            json!({"target": {"name": "shop"}, "clients": {"behavior": "ConnectAndClose"}}),
+            move |_| if has_failed.swap(true, Ordering::Relaxed) { pod.clone() } else { error.clone() },
+            async |ctx| (collect(ctx, &worker).await, collect(ctx, &worker).await),
+        )
+        .await;
+        assert!(matches!(first, Some(EntryObservation::Retrying { .. })), "{first:?}");
+        let Some(EntryObservation::HelperExited { figures: Some(figures), .. }) = second else { panic!("{second:?}") };
+        assert_eq!(figures.clients, Some(7));
+    }
 }

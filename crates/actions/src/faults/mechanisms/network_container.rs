@@ -123,7 +123,7 @@ impl Program for NetworkTask {
             return Err(EntryObservation::NotInjected { reason: Reason::DeniedByPolicy, message });
         }
         if check_own_network(pod, "").is_err() {
-            let message = "the pod uses the network of its node".into();
+            let message = "the pod is not running, or uses the network of its node".into();
             return Err(EntryObservation::NotInjected { reason: Reason::NoMatchingTarget, message });
         }
         Ok(manifest(ctx, image, self))

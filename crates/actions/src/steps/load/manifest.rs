@@ -155,6 +155,7 @@ pub(in crate::steps) fn evaluate_load<'a>(
     };
     Ok((plan, evaluate(plan, fields, &step.action.templates(), scope)?))
 }
+
 fn evaluate(plan: &LoadPlan, fields: &LoadStep, templates: &Value, scope: &Scope) -> Result<LoadSpec, StepResult> {
     let rendered = render_json(templates, scope);
     let mut rendered =

@@ -97,9 +97,10 @@ async fn arguments(
     targets: &[DynamicObject],
     peers: &[DynamicObject],
 ) -> Result<Vec<String>, InjectionError> {
-    let Some(first) = targets.first().filter(|_| NetworkMechanism::of(fault) != NetworkMechanism::Routes) else {
+    if NetworkMechanism::of(fault) == NetworkMechanism::Routes {
         return helper_arguments(fault, peers);
-    };
+    }
+    let Some(first) = targets.first() else { return Ok(Vec::new()) };
     let target = object_client(ctx, first).await?;
     let others = match &fault.peer_service {
         Some(service) => behind_service(ctx, service, &target.namespace, &fault.ports).await?,

@@ -51,9 +51,11 @@ pub(super) async fn behind_service(
         slices.extend(page);
     }
     let selector = service.spec.as_ref().and_then(|spec| spec.selector.clone()).filter(|it| !it.is_empty());
-    let unshared = match selector.filter(|_| ports.is_empty()) {
-        Some(selector) => unshared_addresses(ctx, namespace, &selector.into_iter().collect()).await?,
-        None => BTreeSet::new(),
+    let unshared = match selector {
+        Some(selector) if ports.is_empty() => {
+            unshared_addresses(ctx, namespace, &selector.into_iter().collect()).await?
+        }
+        _ => BTreeSet::new(),
     };
     collect(service, &slices, ports, &unshared).map_err(invalid)
 }
