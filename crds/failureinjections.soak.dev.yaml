@@ -571,6 +571,13 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        order:
+                          description: Order in which targets are selected.
+                          enum:
+                          - Random
+                          - Oldest
+                          nullable: true
+                          type: string
                         percent:
                           description: Percentage of the matching objects to select at random, from 1 to 100. The number of objects is rounded up.
                           maximum: 100.0
@@ -2023,6 +2030,12 @@ spec:
                           minLength: 1
                           nullable: true
                           type: string
+                        order:
+                          enum:
+                          - Random
+                          - Oldest
+                          nullable: true
+                          type: string
                         percent:
                           maximum: 100.0
                           minimum: 1.0
@@ -2906,6 +2919,13 @@ spec:
                     description: Namespace of the objects. Defaults to the namespace of the injection.
                     maxLength: 253
                     minLength: 1
+                    nullable: true
+                    type: string
+                  order:
+                    description: Order in which targets are selected.
+                    enum:
+                    - Random
+                    - Oldest
                     nullable: true
                     type: string
                   percent:

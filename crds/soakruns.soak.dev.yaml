@@ -2084,6 +2084,14 @@ spec:
                               minLength: 1
                               nullable: true
                               type: string
+                            phases:
+                              description: Names of more phases.
+                              items:
+                                maxLength: 100
+                                minLength: 1
+                                type: string
+                              maxItems: 8
+                              type: array
                           type: object
                         per:
                           description: Name of the metric by which `metric` is divided. Required for the statistic `Ratio`.
@@ -2194,6 +2202,14 @@ spec:
                     nullable: true
                     pattern: ^(0(\.[0-9]+)?|1(\.0+)?|([0-9]{1,2}(\.[0-9]+)?|100) ?%)$
                     type: string
+                  notTested:
+                    description: Parts of a soak that this spec leaves out, each with its reason. The verdict names them, so that a success doesn't promise too much.
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    maxItems: 8
+                    type: array
                 type: object
               cycleTimeout:
                 description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations and timeouts that its phases and steps state.
@@ -4300,6 +4316,16 @@ spec:
                           minimum: 1.0
                           nullable: true
                           type: integer
+                        residues:
+                          description: Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
+                          nullable: true
+                          properties:
+                            calmTime:
+                              description: Time within which a healthy program releases what a fault has taken. If a residue is suspected, the verdict waits until the last fault is that old. Defaults to 100s.
+                              maxLength: 32
+                              nullable: true
+                              type: string
+                          type: object
                         selector:
                           description: Label selector for the pods, of which up to 12 are inspected. Defaults to all pods that no run has created.
                           properties:
@@ -4363,6 +4389,31 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        outside:
+                          description: Time whose lines never match, such as that of faults, and the 10 seconds after it.
+                          nullable: true
+                          properties:
+                            injection:
+                              description: Name of an entry in `injections`, or of an `inject` step.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            phase:
+                              description: Name of a phase.
+                              maxLength: 100
+                              minLength: 1
+                              nullable: true
+                              type: string
+                            phases:
+                              description: Names of more phases.
+                              items:
+                                maxLength: 100
+                                minLength: 1
+                                type: string
+                              maxItems: 8
+                              type: array
+                          type: object
                         patterns:
                           description: Regular expressions, such as `panic` or `(?i)data race`. A line matches if it contains a match of one of them.
                           items:
@@ -4869,6 +4920,41 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    onNotRecovered:
+                      description: Repair after a load has not recovered from the fault of an `inject` step. With it, the phase continues after such a step has failed, and later cycles skip a fault from which the load has not recovered. The cycle still fails.
+                      nullable: true
+                      properties:
+                        replacePodsOf:
+                          description: Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` deletes the pods that the `target` of the fault selects, and waits until this object is ready and the load has recovered.
+                          properties:
+                            apiVersion:
+                              description: API version of the object, such as `apps/v1`.
+                              maxLength: 317
+                              minLength: 1
+                              type: string
+                            kind:
+                              description: Kind of the object, such as `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the object.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            namespace:
+                              description: Namespace of the object. Defaults to the namespace of the run or injection.
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                          required:
+                          - apiVersion
+                          - kind
+                          - name
+                          type: object
+                      required:
+                      - replacePodsOf
+                      type: object
                     retry:
                       description: Policy for repeating the phase if one of its steps fails. Without it, the cycle fails.
                       nullable: true

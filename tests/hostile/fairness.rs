@@ -124,6 +124,7 @@ fn start_monitors(namespace: &str, count: usize, url: &str) -> Monitors {
         .collect();
     let context = MonitorContext {
         inspectors: soak_actions::monitors::InspectorSettings::default(),
+        ignored_times: soak_actions::monitors::IgnoredTimes::default(),
         warn: Arc::new(drop),
         secrets: soak_actions::connection::Secrets::default(),
         observed_until: [].into(),

@@ -375,6 +375,7 @@ fn response_to_monitor_never_causes_panic() {
     let plans = soak_plan::monitor::parse(&serde_json::from_value::<Vec<_>>(monitors).unwrap()).unwrap();
     let context = MonitorContext {
         inspectors: soak_actions::monitors::InspectorSettings::default(),
+        ignored_times: soak_actions::monitors::IgnoredTimes::default(),
         warn: Arc::new(drop),
         secrets: soak_actions::connection::Secrets::default(),
         observed_until: [].into(),

@@ -91,6 +91,7 @@ fn examples_are_valid() {
 fn rust_files(directory: &Path) -> Vec<(String, String)> {
     let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let read = |path: &Path| (path.display().to_string(), fs::read_to_string(path).unwrap());
+    let entries = entries.filter(|path| path.extension().is_none_or(|extension| extension != "gz"));
     entries.flat_map(|path| if path.is_dir() { rust_files(&path) } else { vec![read(&path)] }).collect()
 }
 

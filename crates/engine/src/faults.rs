@@ -1,5 +1,7 @@
 //! Influence of injected faults on the outcome of their section and on the verdict.
 
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::time::delays::{self, USUAL_START_TIME};
@@ -9,19 +11,66 @@ use soak_api::{
         Failure, FaultShortfall, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState,
         StepStatus,
     },
-    spec::step::InjectStep,
+    spec::{
+        fault::{ClientBehavior, ConnectionFault},
+        step::InjectStep,
+    },
     text,
 };
 use soak_plan::{
     Plan,
     run::{
-        PhasePlan, StepPlan,
+        PhasePlan, RepairRole, StepPlan, Trouble,
         classify::{is_infrastructure, is_interruption},
     },
 };
 
 /// Maximum number of faults whose shortfalls the verdict names.
 const MAX_SHORTFALLS: usize = 5;
+
+/// Maximum length of the peers in a title in bytes, so that the end of a sentence fits into the message of a step.
+const PEERS_BYTES: usize = 48;
+
+/// Returns the name of a fault for a sentence, such as `a stall of db:5432`. `outputs` are those of its step.
+pub(crate) fn title(trouble: Trouble, step: &str, outputs: &BTreeMap<String, OutputValue>) -> String {
+    let peers = match outputs.get(InjectStep::PEERS) {
+        Some(OutputValue::Text(peers)) => text::cut(peers, PEERS_BYTES),
+        _ => "the peers".into(),
+    };
+    match trouble {
+        Trouble::Connections(ConnectionFault::Stall) => format!("a stall of {peers}"),
+        Trouble::Connections(ConnectionFault::Reset) => format!("a reset of the connections to {peers}"),
+        Trouble::Connections(ConnectionFault::Dead) => format!("dead connections to {peers}"),
+        Trouble::OtherNetwork => format!("a bad network to {peers}"),
+        Trouble::Clients(ClientBehavior::Abort) => "clients that abort".into(),
+        Trouble::Clients(ClientBehavior::ConnectAndClose) => "clients that connect and close".into(),
+        Trouble::Clients(ClientBehavior::Burst) => "a burst of requests".into(),
+        Trouble::Clients(ClientBehavior::UnknownPaths) => "requests for unknown paths".into(),
+        Trouble::Other => format!("the fault {step}"),
+    }
+}
+
+/// Returns whether the [`title`] of a fault needs a verb in the plural.
+pub(crate) const fn has_plural_title(trouble: Trouble) -> bool {
+    matches!(
+        trouble,
+        Trouble::Connections(ConnectionFault::Dead)
+            | Trouble::Clients(ClientBehavior::Abort | ClientBehavior::ConnectAndClose | ClientBehavior::UnknownPaths)
+    )
+}
+
+/// Returns the names of the pods that a fault has targeted, if its outputs have them.
+pub(crate) fn target_pods(outputs: &BTreeMap<String, OutputValue>) -> Vec<&str> {
+    match outputs.get(InjectStep::TARGET_PODS) {
+        Some(OutputValue::Text(names)) => names.split(',').collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Returns whether a pod of a monitor is among them. Its name can start with that of its cluster.
+pub(crate) fn is_target(targets: &[&str], pod: &str) -> bool {
+    pod.rsplit('/').next().is_some_and(|name| targets.contains(&name))
+}
 
 /// Returns the injections and `inject` steps of some phases of a section.
 fn injections<'a>(
@@ -132,6 +181,10 @@ pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunS
                     message: text::cut(message, text::MESSAGE),
                 };
             }
+            let is_repaired = |it: &StepPlan| it.path == step.name && it.repair == Some(RepairRole::Fault);
+            if step.reason == Reason::NotRecovered && phase_plan.steps.iter().any(is_repaired) {
+                status.unrecovered_faults.insert(name.clone());
+            }
             let count = status.tested_faults.entry(name).or_default();
             *count = count.saturating_add(is_tested.into());
         }
@@ -201,7 +254,7 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
     for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
         let Some(injection) = step.action.injection().filter(|_| !plan.is_deselected(step)) else { continue };
         // The fields of the template can be expressions.
-        let is_optional = step.continue_on_failure
+        let is_optional = step.tolerates_failure()
             || injection.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
             || injection.get("dryRun").is_some_and(|it| it != false);
         let name = format!("{}/{}", phase.name, step.path);

@@ -26,7 +26,7 @@ mod verdict;
 mod tests;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use soak_api::{
     Backoff, Condition, ConditionStatus, Reason, RunState, SoakRun,
@@ -229,6 +229,8 @@ pub(crate) struct SectionContext<'a> {
     pub scope: &'a Scope,
     pub roles: &'a BTreeMap<String, String>,
     pub monitors: &'a [MonitorPlan],
+    /// Faults that are not repeated, by `PHASE/STEP`.
+    pub unrecovered_faults: &'a BTreeSet<String>,
     /// Whether the phase uses `scope`.
     pub evaluates_expressions: bool,
     /// Failure for which the section must stop.

@@ -21,6 +21,7 @@ spec:
       body: "{}"
       successCondition: response.json.leader == response.json.header.member_id
     count: 1                                     # or percent: 50
+    order: Random                                # or Oldest
     groupBy: Zone                                # the targets are in one random zone, or on one Node
   onNoTarget: Wait
   alternatives:                                  # or a single fault, such as podKill: {}

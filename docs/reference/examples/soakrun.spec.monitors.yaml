@@ -24,6 +24,7 @@ monitors:
       forceCollections: true
       pprofPort: 6060
       gauges: {port: 8080, path: /metrics, names: [shop_open_carts]}
+      residues: {calmTime: 2m}
       ignore: [lru.(*Cache).Add, processes]
   - name: replicas
     resource:
@@ -65,4 +66,5 @@ monitors:
       container: web
       patterns: ['^panic:', DATA RACE]
       ignore: [recovered]
+      # outside: {phase: outage}                 # or phases: [outage, switch], or injection: stall
       policy: FailCycle

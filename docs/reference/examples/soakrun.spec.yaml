@@ -28,6 +28,7 @@ spec:
       - {name: copes, metric: monitors.pods, statistic: FailureRate, window: 5m, during: {phase: switch, injection: kill-pod}, max: 50%}
       - {name: calm, metric: monitors.pods, statistic: FailureRate, during: {faults: None}, max: 0%}
       - {name: elsewhere, metric: monitors.pods, statistic: FailureRate, outside: {phase: switch, injection: kill-pod}, max: 0%}
+      - {name: errors, metric: loads.shop, statistic: FailureRate, outside: {phases: [switch, outage]}, max: 0%}
       - name: slower
         metric: phases.switch
         statistic: Change
@@ -36,6 +37,7 @@ spec:
         accept: {reason: issue 412, until: "2027-01-31", max: 25%}
     coverage:
       - {name: retried, expression: steps.users.outputs.retries > 0, minCycles: 3}
+    notTested: [the loss of a zone (because the cluster has only one)]
     baseline: {run: release-1, ignore: [Versions]}   # or lastRuns: 7, or path: release-1/UID/a1
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle
   failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false}
@@ -52,6 +54,8 @@ spec:
   mutex: {name: hubs}
 
   # Steps
+  loads:
+    - {name: shop, rate: 20, http: {requests: [{name: home, url: "http://shop/"}]}}
   setup:
     - name: database
       apply: {manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: database}}}
@@ -63,6 +67,16 @@ spec:
       steps:
         - name: users
           pod: {image: "registry.example/load:1", args: ["${params.users}"]}
+    - name: outage
+      onNotRecovered: {replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}}
+      steps:
+        - name: stall
+          inject:
+            template:
+              target: {selector: {matchLabels: {app: shop}}, percent: 100}
+              network: {outgoing: true, connections: Stall}
+              duration: 15s
+              recovery: {load: shop}
     - name: reset
       finally: true                              # runs after each cycle, even if it failed
       steps:

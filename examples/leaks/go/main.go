@@ -1,4 +1,5 @@
 // Command leaks serves HTTP on port 8080, and leaks the resource that its argument names in each request.
+// The argument can also name one of the filters.
 package main
 
 import (
@@ -54,24 +55,30 @@ func countRequest() {
 }
 
 func main() {
+	mode := os.Args[len(os.Args)-1]
 	leak := map[string]func(){
 		"none":      func() {},
 		"heap":      rememberOrder,
 		"goroutine": func() { go auditTrail("/") },
 		"file":      saveUpload,
 		"socket":    countRequest,
-	}[os.Args[len(os.Args)-1]]
-	if leak == nil {
-		log.Fatal("the argument must be none, heap, goroutine, file or socket")
+	}[mode]
+	admit := filters[mode]
+	if leak == nil && admit == nil {
+		log.Fatal("the argument must be none, heap, goroutine, file, socket, fragile, cache or limiter")
 	}
 	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:6060", nil)) }()
 	shop := http.NewServeMux()
 	shop.HandleFunc("/metrics", func(response http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(response, "shop_open_carts 3")
 	})
-	shop.HandleFunc("/", func(response http.ResponseWriter, _ *http.Request) {
+	shop.HandleFunc("/", func(response http.ResponseWriter, request *http.Request) {
 		requests.Add(1)
-		leak()
+		if leak != nil {
+			leak()
+		} else if !admit(response, request) {
+			return
+		}
 		fmt.Fprintln(response, "ok")
 	})
 	log.Fatal(http.ListenAndServe(":8080", shop))

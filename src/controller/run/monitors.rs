@@ -7,7 +7,7 @@ use kube::{Resource, runtime::reflector::ObjectRef};
 
 use super::{cache::RunCache, prepare::plans::PlanResult, redaction::Redactor};
 use crate::controller::run::context::{RunContext, run_identity};
-use soak_actions::monitors::{InspectorSettings, MonitorCluster, MonitorContext, Monitors, Signals};
+use soak_actions::monitors::{IgnoredTimes, InspectorSettings, MonitorCluster, MonitorContext, Monitors, Signals};
 use soak_analysis::Series;
 use soak_api::{
     Reason, RunState, SoakRun,
@@ -54,6 +54,7 @@ pub fn observe(
             if status.termination.is_some() {
                 monitors.prepare_end();
             }
+            monitors.ignored_times().set(monitor::ignored_times(plan, status));
             return monitors.update_clusters(&plan.monitors, find_cluster);
         }
         let context = monitor_context(ctx, plan, run, status, started_at, redactor.clone());
@@ -107,7 +108,10 @@ fn monitor_context(
         let (reason, message) = (event::QUERY_WARNING.into(), redactor.redact(message));
         events.record(reference.clone(), ObjectEvent { type_: ObjectEventType::Warning, reason, message });
     };
+    let ignored_times = IgnoredTimes::default();
+    ignored_times.set(monitor::ignored_times(plan, status));
     MonitorContext {
+        ignored_times,
         warn: Arc::new(warn),
         namespace: identity.namespace.clone(),
         account: identity.account(),
@@ -157,7 +161,10 @@ pub fn section_samples(
         }
         let observation = observations.get(&monitor.name);
         let collections = observation.iter().flat_map(|it| &it.inspections.collections);
+        let stored = status.monitors().iter().filter(|it| it.name == monitor.name);
+        let waits = stored.flat_map(|it| &it.residues).flat_map(|it| &it.waits);
         let details = MonitorRecord {
+            waits: waits.filter(|it| it.at >= section.started_at).cloned().collect(),
             lines: observation.map(|it| it.lines.until(until)).unwrap_or_default(),
             collections: collections.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
             ..MonitorRecord::default()

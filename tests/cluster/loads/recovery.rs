@@ -9,7 +9,7 @@ fn run(url: &str, fault: &Value) -> Value {
     let headers = json!([{"name": "Authorization", "valueFrom": {"secretKeyRef": {"name": "web", "key": "token"}}}]);
     let http = json!({"requests": [{"name": "home", "url": url}], "headers": headers, "connectionLifetime": "200ms", "timeout": "2s"});
     let steps =
-        json!([{"name": "calm", "sleep": {"duration": "5s"}}, {"name": "fault", "inject": {"template": fault}}]);
+        json!([{"name": "calm", "sleep": {"duration": "5s"}}, {"name": "trouble", "inject": {"template": fault}}]);
     json!({"loads": [{"name": "web", "rate": 10, "minShare": "10%", "http": http}], "phases": [{"name": "p", "steps": steps}]})
 }
 
@@ -55,6 +55,6 @@ async fn service_that_stays_down_after_fault_fails_run() {
     let fault = json!({"target": {"name": "web"}, "podKill": {}, "recovery": {"load": "web", "timeout": "3s"}});
     web.namespace.create_run("down", run("http://web/", &fault)).await;
     let (run, _) = web.finished("down", RunPhase::Failed).await;
-    assert!(message(&run).contains("load web doesn't recover from the fault: after 3 s,"), "{}", message(&run));
+    assert!(message(&run).contains("load web doesn't recover from the fault trouble: after 3 s,"), "{}", message(&run));
     web.namespace.delete().await;
 }

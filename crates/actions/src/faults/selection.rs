@@ -1,5 +1,6 @@
 //! Selects the objects that a fault affects.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{
     Api, Resource, ResourceExt,
     api::{DynamicObject, ListParams, TypeMeta},
@@ -12,7 +13,12 @@ use std::{
 use super::{FaultContext, InjectionError, recovery::probe};
 use crate::faults::topology::Place;
 use serde_json::Value;
-use soak_api::{Reason, limits, names::label, spec::fault::Fault, status::injection::ObjectRef};
+use soak_api::{
+    Reason, limits,
+    names::label,
+    spec::{failureinjection::TargetOrder, fault::Fault},
+    status::injection::ObjectRef,
+};
 use soak_expr::Scope;
 use soak_helper::Prefix;
 use soak_limits::memory::{self, OutOfMemory};
@@ -91,12 +97,19 @@ pub(super) async fn select_targets(
     }
     let candidates = matching.names.len();
     let count = if plan.name.is_some() { TargetCount::Count(1) } else { plan.count };
-    let group = match plan.group_by {
+    let mut group = match plan.group_by {
         Some(topology) => super::topology::choose_group(ctx, topology, matching.places).await?,
         None => matching.names,
     };
     let count = count.of(group.len());
-    let names = soak_plan::injection::choose(ctx.seed, group, count);
+    let names = match plan.order {
+        TargetOrder::Random => soak_plan::injection::choose(ctx.seed, group, count),
+        TargetOrder::Oldest => {
+            group.sort_by_cached_key(|name| (matching.created_at.get(name), name.clone()));
+            group.truncate(count);
+            group
+        }
+    };
     ctx.settings.limits.check_share(names.len(), candidates)?;
     let keeps_managers = ctx.plan.is_some_and(|it| {
         matches!(&it.fault, Fault::Patch(_) | Fault::Scale(_))
@@ -123,6 +136,8 @@ struct Candidates {
     names: Vec<String>,
     /// Names by their place, if the targets must share one.
     places: BTreeMap<Place, Vec<String>>,
+    /// Creation times by name, if the oldest objects are selected.
+    created_at: BTreeMap<String, Time>,
     has_response: bool,
     /// Reason why the probe of an object got no response.
     probe_error: Option<String>,
@@ -162,6 +177,9 @@ impl Candidates {
             if let Some(place) = Place::of(pod) {
                 self.places.entry(place).or_default().push(pod.name_any());
             }
+        }
+        if plan.order == TargetOrder::Oldest {
+            self.created_at.extend(objects.iter().filter_map(|it| Some((it.name_any(), it.creation_timestamp()?))));
         }
         self.names.extend(objects.into_iter().filter_map(|object| object.metadata.name));
     }

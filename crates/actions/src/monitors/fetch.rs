@@ -264,7 +264,7 @@ impl Fetcher {
         let api = Api::namespaced(client, self.namespace(it.namespace.as_deref()));
         let logs = match &mut self.logs {
             Some(logs) => logs,
-            none => none.insert(LogWatch::new(it, &self.ctx.namespace, self.observed_until)?),
+            none => none.insert(LogWatch::new(&self.name, it, &self.ctx, self.observed_until)?),
         };
         logs.follow(&api, &pods, it.container.as_deref(), self.request_timeout).await?;
         Ok(Some(with_cluster(&cluster_name, logs.subjects(&pods)?)))

@@ -16,9 +16,9 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::pods;
+use super::{MonitorContext, pods};
 use crate::log_lines::{KEPT_BYTES, LogLines};
-use soak_api::{records::MatchedLine, spec::monitor::PodLogsMonitor, text};
+use soak_api::{checkpoint::TimeRange, records::MatchedLine, spec::monitor::PodLogsMonitor, text};
 use soak_limits::{fair, memory::CacheMemory};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
@@ -48,8 +48,26 @@ struct Matches {
     lines: Vec<MatchedLine>,
 }
 
+/// Times in which the lines of logs don't match, by the name of their monitor. The run updates them when its phases start and end.
+#[derive(Clone, Default)]
+pub struct IgnoredTimes(Arc<Mutex<BTreeMap<String, Vec<TimeRange>>>>);
+
+impl IgnoredTimes {
+    /// Replaces the times of all monitors.
+    pub fn set(&self, times: BTreeMap<String, Vec<TimeRange>>) {
+        *self.0.lock() = times;
+    }
+
+    fn contain(&self, monitor: &str, at: DateTime<Utc>) -> bool {
+        self.0.lock().get(monitor).is_some_and(|times| times.iter().any(|time| time.from <= at && at <= time.until))
+    }
+}
+
 /// State that the tasks of a monitor share.
 struct Shared {
+    /// Name of the monitor.
+    name: String,
+    ignored_times: IgnoredTimes,
     patterns: LogPatterns,
     matches: Mutex<Matches>,
     has_matched: Notify,
@@ -83,11 +101,22 @@ pub(super) struct LogWatch {
 }
 
 impl LogWatch {
-    pub(super) fn new(monitor: &PodLogsMonitor, namespace: &str, since: DateTime<Utc>) -> Result<Self, String> {
-        let mut memory = CacheMemory::for_namespace(namespace);
+    pub(super) fn new(
+        name: &str,
+        monitor: &PodLogsMonitor,
+        ctx: &MonitorContext,
+        since: DateTime<Utc>,
+    ) -> Result<Self, String> {
+        let mut memory = CacheMemory::for_namespace(&ctx.namespace);
         memory.resize(LogPatterns::MEMORY).map_err(|error| error.to_string())?;
         let patterns = LogPatterns::new(monitor).map_err(|(field, problem)| format!("podLogs.{field}: {problem}"))?;
-        let shared = Arc::new(Shared { patterns, matches: Mutex::default(), has_matched: Notify::new() });
+        let shared = Arc::new(Shared {
+            name: name.to_owned(),
+            ignored_times: ctx.ignored_times.clone(),
+            patterns,
+            matches: Mutex::default(),
+            has_matched: Notify::new(),
+        });
         Ok(Self { shared, since, followers: BTreeMap::new(), tasks: Vec::new(), reported: Matches::default(), memory })
     }
 
@@ -284,7 +313,10 @@ impl Reader {
                 self.gap = Some((known, at));
             }
             self.until = self.until.max(at);
-            if let Some(pattern) = self.shared.patterns.find(&line).filter(|_| is_new(at)) {
+            if is_new(at)
+                && let Some(pattern) = self.shared.patterns.find(&line)
+                && !self.shared.ignored_times.contain(&self.shared.name, at)
+            {
                 let mut matches = self.shared.matches.lock();
                 matches.counts.entry(self.pod.clone()).or_insert_with(|| (0, pattern.to_owned())).0 += 1;
                 if matches.lines.len() < MAX_MATCHED_LINES {

@@ -48,6 +48,8 @@ use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject,
 
 pub use inspectors::{InspectorNames, InspectorSettings, Redact, Signals, stop_inspectors};
 
+pub use logs::IgnoredTimes;
+
 /// Minimum time between evaluations that are caused by changes of a watched object.
 const CHANGE_DELAY: Duration = Duration::from_millis(500);
 /// Time after which a monitor fails if its watch has not caught up.
@@ -72,6 +74,8 @@ pub struct MonitorContext {
     pub secrets: crate::connection::Secrets,
     /// Settings of `podLeaks` monitors.
     pub inspectors: InspectorSettings,
+    /// Times in which `podLogs` monitors ignore lines.
+    pub ignored_times: IgnoredTimes,
     /// Function that wakes the run when an alert may have changed.
     pub wake: Arc<dyn Fn() + Send + Sync>,
     /// Function that shows the warning of a server to the user.
@@ -109,6 +113,7 @@ pub struct Monitors {
     memory: CacheMemory,
     is_ending: Arc<AtomicBool>,
     signals: Signals,
+    ignored_times: IgnoredTimes,
 }
 
 impl Monitors {
@@ -121,6 +126,7 @@ impl Monitors {
         let mut this = Self::default();
         this.is_ending = ctx.inspectors.is_ending.clone();
         this.signals = ctx.inspectors.signals.clone();
+        this.ignored_times = ctx.ignored_times.clone();
         for plan in plans {
             let observation: Arc<Mutex<Option<MonitorObservation>>> = Arc::default();
             this.observations.insert(plan.name.clone(), observation.clone());
@@ -153,6 +159,11 @@ impl Monitors {
     /// Returns the signals of inspectors that have opened nothing so far.
     pub fn signals(&self) -> Vec<SentSignal> {
         self.signals.all()
+    }
+
+    /// Returns the times in which `podLogs` monitors ignore lines.
+    pub const fn ignored_times(&self) -> &IgnoredTimes {
+        &self.ignored_times
     }
 
     /// Returns whether the monitors were started.
@@ -367,6 +378,7 @@ mod tests {
             networks: Networks::allow_all(),
             secrets: crate::connection::Secrets::default(),
             inspectors: InspectorSettings::default(),
+            ignored_times: IgnoredTimes::default(),
             wake: Arc::new(|| {}),
         };
         let (_sender, cluster) = watch::channel(MonitorCluster { name: String::new(), connection: Ok(None) });

@@ -185,6 +185,8 @@ fn failure_reason(status: &FailureInjectionStatus) -> Option<Reason> {
 
 /// Returns the outputs of all injections.
 fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue)> {
+    /// Maximum length of the names of the target pods. The outputs of all steps share a limit.
+    const MAX_NAMES_BYTES: usize = 256;
     let time = |at: Option<DateTime<Utc>>| at.map(|at| OutputValue::Text(at.to_rfc3339()));
     // A helper can end its fault long before the operator verifies that.
     let ended_at =
@@ -192,7 +194,10 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
     let active = status.injected_at.zip(ended_at).map(|(from, to)| (to - from).as_seconds_f64().max(0.0));
     let was_lasting = active.is_some() && status.journal.iter().all(|entry| entry.revert.lasts());
     let text = |text: &str| (!text.is_empty()).then(|| OutputValue::Text(text.to_owned()));
+    let pods = status.journal.iter().filter(|it| it.target.kind == "Pod").map(|it| it.target.name.as_str());
+    let pods = Some(pods.collect::<Vec<_>>().join(",")).filter(|names| names.len() <= MAX_NAMES_BYTES);
     [
+        (InjectStep::TARGET_PODS, pods.and_then(|names| text(&names))),
         ("fault", text(&status.fault)),
         ("targets", text(&status.target_summary)),
         (InjectStep::PEERS, status.figures().describe_peers().map(OutputValue::Text)),

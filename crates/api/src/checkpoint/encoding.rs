@@ -69,8 +69,10 @@ pub(crate) fn write(status: &RunState) -> serde_json::Result<String> {
         return Ok(text);
     }
     short.loads.iter_mut().for_each(LoadStatus::drop_details);
-    let monitors = short.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
-    monitors.flat_map(|monitor| &mut monitor.inspections).for_each(Inspection::drop_details);
+    for monitor in short.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors) {
+        let early_leak = monitor.residues.iter_mut().flat_map(|residues| &mut residues.early_leak);
+        monitor.inspections.iter_mut().chain(early_leak).for_each(Inspection::drop_details);
+    }
     for samples in short.checks.iter_mut().flat_map(|checks| checks.timed_samples.values_mut()) {
         samples.total.drop_details();
         samples.block.drop_details();

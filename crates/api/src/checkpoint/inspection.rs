@@ -5,7 +5,7 @@ use std::{fmt, net::IpAddr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::unit::Unit;
+use crate::{format, unit::Unit};
 use soak_analysis::Series;
 
 /// Resource that can leak. A leak of one also raises later ones, so the first one is the cause.
@@ -50,6 +50,25 @@ impl Resource {
             Self::Heap | Self::Memory => Unit::Bytes,
             Self::Gauge(name) => Unit::from_name(name),
             _ => Unit::Number,
+        }
+    }
+
+    /// Returns the name for a sentence.
+    pub fn noun(&self) -> String {
+        match self {
+            Self::Descriptors => "file descriptors".into(),
+            Self::Gauge(name) => name.clone(),
+            _ => self.to_string(),
+        }
+    }
+
+    /// Returns a text such as `12 sockets` or `3 MiB of heap`.
+    pub fn describe_amount(&self, value: f64) -> String {
+        let (number, noun) = (format::value(value, self.unit().symbol()), self.noun());
+        match self {
+            Self::Heap | Self::Memory | Self::Gauge(_) => format!("{number} of {noun}"),
+
+            _ => format!("{number} {noun}"),
         }
     }
 }
@@ -327,4 +346,13 @@ pub struct LeakEvidence {
     pub hours_to_limit: Option<f64>,
     /// Time for which a pod must run for a decision.
     pub hours_to_decide: Option<f64>,
+    /// Largest residue of each fault, up to 16. Those that fail the check come first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub residues: Vec<super::ResidueEvidence>,
+    /// Whether the message of the check describes the first of `residues` instead of steady growth.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_residue: bool,
+    /// Faults whose residues were judged, as `PHASE/STEP`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub judged_faults: Vec<String>,
 }

@@ -5,7 +5,7 @@
 //!
 //! This folder may use the specs, the records and the renames. Users read none of its fields directly.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
@@ -29,6 +29,8 @@ mod load;
 mod load_health;
 mod monitor;
 mod notification;
+mod reading;
+mod residue;
 mod results;
 mod section;
 mod signal;
@@ -47,6 +49,8 @@ pub use load::{
 pub use load_health::{LoadHealth, LoadSecond};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
+pub use reading::{Reading, SiteChange, WaitGroup, Waits};
+pub use residue::{CalmChange, EndedFault, Ledger, Residue, ResidueEvidence, Residues, Rise, RisenSite};
 pub use section::{
     FailedPods, Failure, FailureClass, FaultShortfall, OutputValue, PhaseStatus, PreviousAttempt, Repetitions,
     SavedPod, SectionKind, SectionStatus, StepFault, StepKey, StepState, StepStatus,
@@ -336,6 +340,12 @@ pub struct RunState {
     /// Latest shortfall of up to five faults, by `PHASE/STEP`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shortfalls: BTreeMap<String, FaultShortfall>,
+    /// Faults whose targets were replaced because a load didn't recover, by `PHASE/STEP`. Later cycles skip them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unrecovered_faults: BTreeSet<String>,
+    /// Copy of `spec.criteria.notTested`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_tested: Vec<String>,
     /// Number of cycles in which a step had the reason `NoOverlap`.
     pub cycles_without_overlap: u32,
     /// Whether the cleanup has finished, or the run has none.

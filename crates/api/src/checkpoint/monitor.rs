@@ -124,6 +124,9 @@ pub struct MonitorStatus {
     /// First resource that a `podLeaks` monitor can't measure although its check needs it, with the cause.
     #[schemars(skip)]
     pub obstacle: Option<String>,
+    /// Effect of faults on the pods of a `podLeaks` monitor. Set when the first fault starts.
+    #[schemars(skip)]
+    pub residues: Option<Box<super::Residues>>,
 }
 
 /// State of all monitors.

@@ -29,7 +29,8 @@ impl RunState {
         }
         let loads: Vec<LoadRecord> = self.loads.iter().map(LoadRecord::for_summary).collect();
         let has_fault = !self.history.faults.is_empty() || self.tested_faults.values().any(|cycles| *cycles > 0);
-        find_untested(&loads.iter().collect::<Vec<_>>(), has_fault, self.check_results())
+        let missing = find_untested(&loads.iter().collect::<Vec<_>>(), has_fault, self.check_results());
+        [missing, self.not_tested.clone()].concat()
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Collection, InspectionRecord, MatchedLine};
 use crate::{
-    checkpoint::{Alert, AlertState, PodUsage},
+    checkpoint::{Alert, AlertState, PodUsage, Waits},
     spec::monitor::{AlertPolicy, MonitorKind, Severity},
 };
 use soak_analysis::{Bucket, Series};
@@ -158,4 +158,7 @@ pub struct MonitorRecord {
     /// Up to 256 garbage collections that a `podLeaks` monitor has forced. Only in the records of sections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub collections: Vec<Collection>,
+    /// Places at which up to two pods of a `podLeaks` monitor waited when a load failed to recover. Only in the records of sections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waits: Vec<Waits>,
 }

@@ -14,7 +14,9 @@ use super::{
 };
 use crate::{
     Duration, Reason,
-    checkpoint::{Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepFault, StepState},
+    checkpoint::{
+        Cause, Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepFault, StepState,
+    },
 };
 
 /// Version of [`CycleRecord`]. Fields can be added within a version, but not changed or removed.
@@ -313,8 +315,10 @@ pub struct CycleRecord {
 impl CycleRecord {
     /// Returns the phase and the step that caused the section to fail: the first one that failed for the reason of the section.
     pub fn cause(&self) -> Option<(&PhaseRecord, &StepRecord)> {
-        let reason = &self.failure.as_ref()?.reason;
-        let phase = self.phases.iter().find(|phase| phase.outcome != Outcome::Succeeded)?;
+        let Failure { reason, cause, .. } = self.failure.as_ref()?;
+        // A phase with `onNotRecovered` continues after its failure.
+        let is_named = |name: &str| matches!(&**cause, Cause::Step { phase, .. } if phase == name);
+        let phase = self.phases.iter().find(|phase| phase.outcome != Outcome::Succeeded || is_named(&phase.name))?;
         let is_cause = |step: &&StepRecord| step.outcome == Some(Outcome::Failed) && step.reason == *reason;
         Some((phase, phase.steps.iter().filter(is_cause).min_by_key(|step| step.finished_at)?))
     }

@@ -150,6 +150,9 @@ pub struct SummaryRecord {
     /// Results of checks and coverage conditions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckResult>,
+    /// Parts of a soak that the spec leaves out, as `spec.criteria.notTested` names them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_tested: Vec<String>,
     /// Last ten cycles, oldest first.
     pub recent_cycles: Vec<CycleSummary>,
     /// Outcomes and faults of all cycles.

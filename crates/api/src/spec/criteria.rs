@@ -14,6 +14,8 @@ use crate::{
 
 /// Maximum number of checks per run. A check of `phases.*` counts once for each phase.
 pub const MAX_CHECKS: usize = 32;
+/// Maximum number of items in `notTested`.
+pub const MAX_NOT_TESTED: usize = 8;
 /// Maximum number of coverage conditions per run.
 pub const MAX_COVERAGE: usize = 16;
 
@@ -49,6 +51,10 @@ pub struct Criteria {
     /// Earlier runs for checks with the statistic `Change`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Box<Baseline>>,
+    /// Parts of a soak that this spec leaves out, each with its reason. The verdict names them, so that a success doesn't promise too much.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_NOT_TESTED), inner(length(min = 1, max = 256)))]
+    pub not_tested: Vec<String>,
 }
 
 /// Thresholds for a statistic of a metric.
@@ -118,6 +124,10 @@ pub struct Outside {
     /// Name of a phase.
     #[schemars(length(min = 1, max = 100))]
     pub phase: Option<String>,
+    /// Names of more phases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8), inner(length(min = 1, max = 100)))]
+    pub phases: Vec<String>,
     /// Name of an entry in `injections`, or of an `inject` step.
     #[schemars(length(min = 1, max = 100))]
     pub injection: Option<String>,

@@ -68,6 +68,19 @@ pub struct TargetSelector {
     /// Place that all targets share: `Node` or `Zone`. The operator chooses one at random, and selects all matching pods there, or `count` or
     /// `percent` of them. Only for pods. `Zone` needs `get` on nodes, unless the pods have the label `topology.kubernetes.io/zone`.
     pub group_by: Option<Topology>,
+    /// Order in which `count` and `percent` select: `Random` (default), or `Oldest`, which selects the same objects each time. A `podLeaks`
+    /// monitor inspects the oldest pods too.
+    pub order: Option<TargetOrder>,
+}
+
+/// Order in which targets are selected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum TargetOrder {
+    /// Random order.
+    #[default]
+    Random,
+    /// Order of creation.
+    Oldest,
 }
 
 /// Place of a pod.

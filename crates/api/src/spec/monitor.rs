@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
+    criteria::Outside,
     selector,
     step::{HttpService, MAX_EXPRESSION_BYTES},
 };
@@ -178,11 +179,24 @@ pub struct PodLeaksMonitor {
     pub pprof_port: Option<u16>,
     /// Prometheus metrics of the program that must not keep growing either.
     pub gauges: Option<Gauges>,
+    /// Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources
+    /// in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
+    pub residues: Option<ResidueSearch>,
     /// Growth that is expected, such as that of a cache. Each item is a resource, such as `memory`, or a part of the name of a function,
     /// a class, a file or a peer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
     pub ignore: Vec<String>,
+}
+
+/// Search for the resources that faults leave behind.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ResidueSearch {
+    /// Time within which a healthy program releases what a fault has taken. If a residue is suspected, the verdict waits until the last
+    /// fault is that old. Defaults to 100s.
+    pub calm_time: Option<Duration>,
 }
 
 /// Prometheus metrics that a pod serves with HTTP.
@@ -222,6 +236,8 @@ pub struct PodLogsMonitor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 256)))]
     pub ignore: Vec<String>,
+    /// Time whose lines never match, such as that of faults, and the 10 seconds after it.
+    pub outside: Option<Outside>,
     /// Effect of the default alert on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
     /// `alerts`.
     #[serde(default)]

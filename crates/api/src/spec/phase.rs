@@ -135,8 +135,20 @@ pub struct Phase {
     pub timeout: Option<Duration>,
     /// Policy for repeating the phase if one of its steps fails. Without it, the cycle fails.
     pub retry: Option<Box<Retry>>,
+    /// Repair after a load has not recovered from the fault of an `inject` step. With it, the phase continues after such a step has
+    /// failed, and later cycles skip a fault from which the load has not recovered. The cycle still fails.
+    pub on_not_recovered: Option<Box<Repair>>,
     /// Steps of the phase, which run in order.
     #[schemars(length(min = 1, max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub steps: Vec<Step>,
+}
+
+/// Repair of a system that doesn't recover by itself.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Repair {
+    /// Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` deletes the pods that the `target` of the fault
+    /// selects, and waits until this object is ready and the load has recovered.
+    pub replace_pods_of: super::step::ResourceRef,
 }

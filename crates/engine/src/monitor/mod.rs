@@ -36,6 +36,7 @@ use soak_plan::{
     protocol::observations::CATCH_UP_TIME,
 };
 
+pub use crate::verdict::checks::episodes::ignored_times;
 pub use samples::{STATUS_BUCKETS, bucket_width, observed_until, samples};
 
 pub(super) use samples::{archive_section, store_restarts, store_samples, variable};
@@ -122,6 +123,10 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     }
     for (monitor, observation) in observed {
         note_obstacle(monitor, observation, &mut alerts, context);
+        if monitor.finds_leaks() {
+            // The residues of the first fault need a place.
+            monitor_status(&mut alerts, &monitor.name);
+        }
     }
     update_summary(&mut alerts);
     status.alerts = Some(alerts);

@@ -88,7 +88,7 @@ pub(crate) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut RunS
         stored.series = if series.is_empty() { String::new() } else { series.to_text() };
         stored.has_samples |= !observation.new_series.is_empty() || !observation.new_pods.pods().is_empty();
         stored.pods = pods.to_text();
-        stored.inspections = leaks::select(monitor, &stored.inspections, Some(observation), STATUS_INSPECTIONS);
+        stored.inspections = leaks::select(monitor, stored, Some(observation), STATUS_INSPECTIONS);
         stored.series_end = stored.series_end.max(Some(until));
     }
 }

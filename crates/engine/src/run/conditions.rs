@@ -150,6 +150,9 @@ fn describe_activity(plan: Option<&Plan>, status: &RunState, observations: &Obse
             return text::cut(&message, 1_024);
         }
     }
+    if let Some(until) = verdict::checks::leaks::calm_end::awaited_until(status) {
+        return format!("Waiting until {} UTC whether the pods release what the faults have left", until.format("%T"));
+    }
     if let Some(message) = loads::describe_activity(status) {
         return message;
     }

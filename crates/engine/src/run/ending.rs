@@ -87,7 +87,7 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
             context.has_reached(started + duration.as_chrono() + excluded_time(status, context))
         });
     let result = if is_complete || is_expired {
-        if !loads::finish(status) {
+        if checks::leaks::calm_end::delays_verdict(plan, status, context) || !loads::finish(status) {
             return;
         }
         checks::update_results(plan, status, context);

@@ -32,7 +32,11 @@ pub(crate) mod totals;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Context, loads, monitor};
-use crate::{terminate, time::clock_skew, verdict::checks};
+use crate::{
+    terminate,
+    time::clock_skew,
+    verdict::checks::{self, leaks},
+};
 use ending::{check_completion, check_interruption, finish, store_summary_and_finish};
 use soak_api::{
     Reason, RunState,
@@ -223,6 +227,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
         return validate(status, context);
     }
     checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
+    leaks::residues::advance(plan, status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);
         return section::advance(plan, status, context);
@@ -252,6 +257,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
             return;
         }
         status.started_at = Some(context.now);
+        status.not_tested.clone_from(&plan.criteria.not_tested);
         context.emit_event(ObjectEventType::Normal, event::RUN_STARTED, "Run started");
         for warning in plan.criteria.warnings() {
             context.emit_event(ObjectEventType::Warning, event::AMBIGUOUS_THRESHOLD, warning.to_string());
@@ -267,7 +273,9 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if status.termination.is_none() {
         // A run whose last cycle has finished in time is not late.
         check_completion(plan, status, context);
-        if loads::are_finishing(status) {
+        if loads::are_finishing(status)
+            || status.termination.is_none() && leaks::calm_end::awaited_until(status).is_some()
+        {
             return;
         }
         check_active_deadline(plan, status, context);

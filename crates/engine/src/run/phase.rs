@@ -18,7 +18,7 @@ use soak_api::{
 use soak_expr::Scope;
 use soak_plan::{
     StepKey, StepObservation,
-    run::{PhasePlan, StepGroup, StepPlan, classify::is_interruption},
+    run::{PhasePlan, RepairRole, StepGroup, StepPlan, classify::is_interruption},
 };
 use timeout::{check_timeout, is_searching_after_restart, is_searching_steps};
 
@@ -157,6 +157,12 @@ pub(crate) fn advance(
                 );
             }
             let was_final = status.state.is_final();
+            if step_plan.repair == Some(RepairRole::Fault)
+                && status.state == StepState::Waiting
+                && section.unrecovered_faults.contains(&format!("{}/{}", plan.name, step_plan.path))
+            {
+                step::skip(status);
+            }
             let could_start =
                 status.state == StepState::Waiting && is_due(step_plan, status, phase.started_at, section, context);
             let starts = could_start && !section.suspended;
@@ -390,6 +396,22 @@ fn failure_of_late_retry(plan: &PhasePlan, steps: &[StepStatus]) -> Option<Failu
     Some(failure)
 }
 
+/// Returns the first failure after which a phase with `onNotRecovered` has continued, with the name of the phase in its message.
+pub(crate) fn find_repaired_failure(plans: &[PhasePlan], phases: &[PhaseStatus]) -> Option<Failure> {
+    phases.iter().find_map(|phase| {
+        let plan = plans.iter().find(|plan| plan.name == phase.name)?;
+        let mut steps = plan.steps.iter().zip(&phase.steps);
+        let (_, step) =
+            steps.find(|(plan, step)| plan.repair == Some(RepairRole::Fault) && step.state == StepState::Failed)?;
+        let failure = failure_of_step(step, phase);
+        Some(Failure {
+            message: format!("{}: {}", phase.name, failure.message),
+            injection: Some(step.name.clone()),
+            ..failure
+        })
+    })
+}
+
 /// Returns the failure of a step with the name of the step in its message.
 fn failure_of_step(status: &StepStatus, phase: &PhaseStatus) -> Failure {
     let note = if phase.had_outage && status.reason == Reason::Timeout { OUTAGE_NOTE } else { "" };
@@ -422,7 +444,7 @@ fn finish(plan: &PhasePlan, phase: &mut PhaseStatus, outcome: Outcome, context: 
         if step_plan.timing.is_some_and(|timing| timing.interval.is_some()) {
             repetition::combine(step, context.now);
         }
-        step.tolerated = step.state == StepState::Failed && step_plan.continue_on_failure;
+        step.tolerated = step.state == StepState::Failed && step_plan.tolerates_failure();
     }
     faults::report_missed_steps(plan, phase);
     phase.outcome = Some(outcome);

@@ -137,6 +137,7 @@ fn advance_phases(
             scope,
             roles: &status.roles,
             monitors: &plan.monitors,
+            unrecovered_faults: &status.unrecovered_faults,
             evaluates_expressions: phase_plan.evaluates_expressions(),
             stop_reason: cause.as_ref(),
             suspended: status.suspended_at.is_some() || context.loads.are_resuming,
@@ -253,6 +254,7 @@ fn stop_reason(
 /// Finishes a section. `section.failure` contains the first failure of its phases.
 fn finish(section: &mut SectionStatus, plan: &Plan, status: &RunState, context: &mut Context<'_>) {
     let failure = section.failure.take().map(|it| Failure { injection: faults::explain(plan, section, &it), ..it });
+    let failure = phase::find_repaired_failure(plan.section(section.section), &section.phases).or(failure);
     let failure = failure.map(|failure| match signals::find_for_section(status.signals(), section) {
         Some(signal) if !is_interruption(&failure) => signals::excuse(signal, &failure.message),
         _ => failure,

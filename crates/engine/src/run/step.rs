@@ -1,6 +1,7 @@
 //! Attempts of a step, from the start that the status records to the observed result.
 
 mod recovery;
+mod residues;
 mod result;
 mod retry;
 mod stopping;
@@ -231,6 +232,9 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
             let Some(completed) = recovery::complete(input, step, result.clone(), context) else {
                 context.request(Effect::ObserveStep(key));
                 return check_timeout(input, step, false, context);
+            };
+            let Some(completed) = residues::complete(input, step, completed, context) else {
+                return context.request(Effect::ObserveStep(key));
             };
             finish_attempt(input, step, completed, context);
             if let Some((reason, message)) = result.skipped.as_deref()

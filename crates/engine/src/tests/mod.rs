@@ -16,6 +16,7 @@ mod notifications;
 mod object_store;
 mod plans;
 mod properties;
+mod residues;
 mod setup;
 mod signals;
 mod steps;

@@ -118,6 +118,10 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
             }
         });
     let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
+    let message = match &plan.criteria.not_tested[..] {
+        [] => message,
+        parts => format!("{message}; not tested: {}", parts.join(", ")),
+    };
     let conclusion = apply_signals(apply_checks(reason, message, status), status);
     let has_failed = matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
     match loads::find_unjudged_failure(plan, status).filter(|_| !has_failed) {
@@ -183,6 +187,10 @@ fn apply_checks(reason: Reason, message: String, status: &RunState) -> Conclusio
             let have_cycles_failed = matches!(reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
             let cause = if have_cycles_failed { last_cause(status) } else { Cause::Other };
             let message = if results.is_empty() { message } else { format!("{message}; {counts}") };
+            // One run lists all that it has found.
+            let leak = failed.iter().find(|check| check.evidence.leak.is_some());
+            let message =
+                leak.map_or_else(|| message.clone(), |leak| format!("{message}; {}", explain(leak, "failed")));
             Conclusion { reason, message, cause }
         }
     }

@@ -69,7 +69,7 @@ pub(super) async fn read_run(
     name: &str,
     attempt: Option<u32>,
 ) -> Result<(SoakRun, RunRecords), CliError> {
-    let (run, run_ref, stored) = cluster.read_run(name).await?;
+    let (run, run_ref, stored) = Box::pin(cluster.read_run(name)).await?;
     let status = run.status.clone().unwrap_or_default();
     // An attempt that has just started, or has failed before its first step, has no records.
     let attempt = attempt.unwrap_or(status.attempt);

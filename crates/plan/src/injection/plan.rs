@@ -11,7 +11,9 @@ use crate::{
 use soak_api::{
     Duration, FailureInjectionSpec,
     spec::{
-        failureinjection::{Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetSelector, Topology},
+        failureinjection::{
+            Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetOrder, TargetSelector, Topology,
+        },
         fault::{Fault, FaultLifetime},
         selector::{self, Selector},
         step::ResourceRef,
@@ -69,6 +71,7 @@ pub struct TargetPlan {
     pub count: TargetCount,
     /// Place that all targets share.
     pub group_by: Option<Topology>,
+    pub order: TargetOrder,
 }
 
 /// State that the system must reach: the effect of the fault, or the recovery from it.
@@ -236,7 +239,7 @@ fn parse_fault(
 }
 
 fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, PlanError> {
-    let TargetSelector { api_version, kind, namespace, name, selector, filter, probe, count, percent, group_by } =
+    let TargetSelector { api_version, kind, namespace, name, selector, filter, probe, count, percent, group_by, order } =
         target;
     let default = fault.hits();
     let named = |given: Option<&String>, default: Option<&str>, field: &str| {
@@ -268,6 +271,7 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
     }
     Ok(TargetPlan {
         group_by: *group_by,
+        order: order.unwrap_or_default(),
         api_version,
         kind,
         namespace: namespace.clone(),

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use super::Readings;
 use soak_analysis::Range;
 use soak_api::{
     checkpoint::{GapCause, Inspection, Resource},
@@ -53,11 +54,22 @@ pub fn resources(monitor: &PodLeaksMonitor) -> impl Iterator<Item = Resource> {
     Resource::BUILT_IN.into_iter().map(|(_, resource)| resource).chain(gauges)
 }
 
+/// Readings of a container, with its inspection.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ContainerReadings {
+    pub inspection: Arc<Inspection>,
+    pub readings: Arc<Readings>,
+    /// Whether no more readings follow. They end when the deletion of the pod starts, because a program that stops releases everything.
+    pub have_ended: bool,
+}
+
 /// Results of the inspectors of a monitor.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Inspections {
     /// Containers that run, and the latest ones that have ended.
     pub latest: Vec<Arc<Inspection>>,
+    /// Readings of these containers.
+    pub readings: Vec<ContainerReadings>,
     /// Lowest and highest of the latest values of the running containers.
     pub values: BTreeMap<Resource, Range>,
     /// Number of running pods that match the selector, but are not inspected.

@@ -6,6 +6,7 @@ use super::{LogPatterns, leaks};
 use crate::{
     PlanError,
     error::{RESPONSE_FIELDS, check_field},
+    run::Period,
 };
 use soak_api::{
     Duration, Reason,
@@ -139,6 +140,8 @@ pub struct MonitorPlan {
     pub keeps_subjects: bool,
     /// Whether a check needs the time of each sample.
     pub is_timed: bool,
+    /// Periods in which the lines of a `podLogs` monitor don't match.
+    pub ignored_periods: Vec<Period>,
 }
 
 impl MonitorPlan {
@@ -150,6 +153,11 @@ impl MonitorPlan {
     /// Returns whether the monitor has its own check for leaks.
     pub const fn finds_leaks(&self) -> bool {
         matches!(self.source, Source::PodLeaks(_))
+    }
+
+    /// Returns whether the faults of the run wait for samples of the monitor, so that it finds small residues.
+    pub const fn searches_residues(&self) -> bool {
+        matches!(&self.source, Source::PodLeaks(it) if it.residues.is_some())
     }
 
     /// Returns whether the monitor is also evaluated after each change of its objects.
@@ -303,6 +311,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         is_checked: pod_leaks.is_some(),
         keeps_subjects: false,
         is_timed: false,
+        ignored_periods: Vec::new(),
     })
 }
 

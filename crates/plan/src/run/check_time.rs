@@ -1,7 +1,10 @@
 //! Parsed fields of a check that concern time: `window`, `during`, `outside` and `of`.
 
-use super::{LoadFigure, MetricPlan, MetricSource, PhasePlan, checks::find_named};
-use crate::{PlanError, monitor::RESTARTS};
+use super::{LoadFigure, MetricPlan, MetricSource, PhasePlan, Plan, checks::find_named};
+use crate::{
+    PlanError,
+    monitor::{RESTARTS, Source},
+};
 use soak_api::{
     Duration, MetricName, RequestFigure,
     spec::criteria::{Check, During, Faults, Outside, Percentile, Statistic},
@@ -133,9 +136,27 @@ fn during_filters(During { phase, injection, faults }: &During) -> Vec<TimeFilte
     named.map(|period| TimeFilter { period, is_during: true }).chain(faults).collect()
 }
 
-fn outside_filters(Outside { phase, injection }: &Outside) -> Vec<TimeFilter> {
-    let named = phase.clone().map(Period::Phase).into_iter().chain(injection.clone().map(Period::Fault));
+fn outside_filters(Outside { phase, phases, injection }: &Outside) -> Vec<TimeFilter> {
+    let named = phase.iter().chain(phases).cloned().map(Period::Phase).chain(injection.clone().map(Period::Fault));
     named.map(|period| TimeFilter { period, is_during: false }).collect()
+}
+
+/// Gives each `podLogs` monitor the periods in its field `outside`.
+pub(super) fn link_log_monitors(mut plan: Plan) -> Result<Plan, PlanError> {
+    for (index, monitor) in plan.monitors.iter_mut().enumerate() {
+        let Source::PodLogs(logs) = &monitor.source else { continue };
+        let Some(filters) = logs.outside.as_ref().map(outside_filters) else { continue };
+        let path = format!("spec.monitors[{index}].podLogs.outside");
+        if filters.is_empty() {
+            return Err(PlanError::new(path, "phase or injection is required"));
+        }
+        for filter in filters {
+            check_exists(&filter, &plan.phases)
+                .map_err(|(field, problem)| PlanError::new(format!("{path}.{field}"), problem))?;
+            monitor.ignored_periods.push(filter.period);
+        }
+    }
+    Ok(plan)
 }
 
 /// Checks that the run has the period of a filter. The error has the name of the field.

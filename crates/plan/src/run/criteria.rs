@@ -14,7 +14,7 @@ use crate::{
 };
 use soak_api::{
     SoakRunSpec,
-    spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, Statistic},
+    spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, MAX_NOT_TESTED, Statistic},
 };
 use soak_expr::Condition;
 
@@ -33,6 +33,8 @@ pub struct CriteriaPlan {
     pub checks: Vec<CheckPlan>,
     pub coverage: Vec<CoveragePlan>,
     pub baseline: Option<Box<Baseline>>,
+    /// Parts of a soak that the spec leaves out.
+    pub not_tested: Vec<String>,
 }
 
 /// Parsed coverage condition.
@@ -64,7 +66,11 @@ impl CriteriaPlan {
         loads: &[Arc<LoadPlan>],
         monitors: &mut [MonitorPlan],
     ) -> Result<Self, PlanError> {
-        let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline } = &spec.criteria;
+        let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline, not_tested } =
+            &spec.criteria;
+        if not_tested.len() > MAX_NOT_TESTED {
+            return Err(PlanError::new("spec.criteria.notTested", format!("must have at most {MAX_NOT_TESTED} items")));
+        }
         let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
         check_baseline(spec)?;
         let mut unchecked_queries = 0;
@@ -87,6 +93,7 @@ impl CriteriaPlan {
             checks,
             coverage,
             baseline: baseline.clone(),
+            not_tested: not_tested.iter().map(|part| soak_api::text::cut(part, soak_api::text::MESSAGE)).collect(),
         };
         let rate = parsed.min_success_rate.is_some();
         let missing = match early_stop {

@@ -35,7 +35,8 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    fn of(template: &Value) -> Self {
+    /// Returns the kind of the fault in the template of a step.
+    pub fn of(template: &Value) -> Self {
         if let Ok(fault) = ConnectionFault::deserialize(&template["network"]["connections"]) {
             return Self::Connections(fault);
         }

@@ -16,6 +16,7 @@ pub mod names;
 pub(crate) mod notifications;
 mod phase;
 mod references;
+mod repairs;
 pub mod scope;
 mod step;
 pub mod template;
@@ -52,6 +53,7 @@ pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
 pub use for_each::StepItem;
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
+pub use repairs::RepairRole;
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
 pub use phase::{PhasePlan, StepGroup};
@@ -247,9 +249,9 @@ impl Plan {
     /// Checks and sets what depends on several parts of the spec.
     fn connect_parts(self, is_template: bool) -> Result<Self, PlanError> {
         loads::check_names(&self)?;
-        let plan = self.with_default_timeouts().with_checked_outputs();
+        let plan = self.with_default_timeouts().with_checked_outputs().with_residue_monitors();
         // The values in a template can be placeholders.
-        if is_template { Ok(plan) } else { fault_loads::link(plan) }
+        if is_template { Ok(plan) } else { fault_loads::link(check_time::link_log_monitors(plan)?) }
     }
 
     fn with_checked_outputs(mut self) -> Self {
@@ -264,6 +266,16 @@ impl Plan {
         self
     }
 
+    fn with_residue_monitors(mut self) -> Self {
+        let names: Vec<_> =
+            self.monitors.iter().filter(|it| it.searches_residues()).map(|it| it.name.clone()).collect();
+        let steps = self.phases.iter_mut().flat_map(|phase| &mut phase.steps);
+        steps
+            .filter(|step| step.action.injection().is_some())
+            .for_each(|step| step.residue_monitors.clone_from(&names));
+        self
+    }
+
     fn with_default_timeouts(mut self) -> Self {
         timeouts::extend_defaults(self.setup.as_mut_slice(), self.setup_timeout);
         // The phases with `finally` have the timeout of the cleanup.
@@ -272,8 +284,11 @@ impl Plan {
         self
     }
 
-    /// Returns whether the parameters alone rule a step out, so that it isn't part of this run.
+    /// Returns whether a run is complete without a step: it is only a repair, or the parameters alone rule it out.
     pub fn is_deselected(&self, step: &StepPlan) -> bool {
+        if step.repair == Some(RepairRole::Replacement) {
+            return true;
+        }
         let mut constant = step.when.iter().filter(|when| when.references().all(|it| it.variable == "params"));
         constant.any(|when| {
             when.evaluate(&Scope::new().with("params", serde_json::json!(self.parameters))).is_ok_and(|is_met| !is_met)

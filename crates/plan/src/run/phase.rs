@@ -3,7 +3,7 @@
 use super::{
     CLEANUP, RetryPlan, SETUP,
     for_each::StepItem,
-    parse_retry, references,
+    parse_retry, references, repairs,
     step::{self, StepPlan},
 };
 use crate::{FailureRules, PlanError};
@@ -140,9 +140,13 @@ pub(super) fn parse_phases(phases: &[Phase], names: &mut references::KnownNames)
 }
 
 fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) -> Result<PhasePlan, PlanError> {
-    let Phase { name, when, finally, timeout, retry, steps } = phase;
+    let Phase { name, when, finally, timeout, retry, on_not_recovered, steps } = phase;
     let when = when.as_deref().map(|when| names.parse_when(when, path)).transpose()?;
-    let (steps, groups) = step::parse_steps(steps, &format!("{path}.steps"), names)?;
+    let mut parsed = step::parse_steps(steps, &format!("{path}.steps"), names)?;
+    if let Some(repair) = on_not_recovered {
+        parsed = repairs::add(repair, parsed, &format!("{path}.onNotRecovered"), names)?;
+    }
+    let (steps, groups) = parsed;
     names.add_phase(name);
     Ok(PhasePlan {
         name: name.clone(),

@@ -79,6 +79,10 @@ pub struct StepPlan {
     pub load: Option<Arc<LoadPlan>>,
     /// Load for whose recovery an `inject` step waits.
     pub load_recovery: Option<super::LoadRecovery>,
+    /// Names of the monitors for whose samples the fault of the step waits.
+    pub residue_monitors: Vec<String>,
+    /// Part of the step in `onNotRecovered` of its phase.
+    pub repair: Option<super::RepairRole>,
     /// Steps of the loads whose requests the clients of its fault send.
     pub client_loads: Vec<Arc<Self>>,
     /// Maximum duration of an attempt.
@@ -109,6 +113,12 @@ impl StepPlan {
             spec["recovery"].is_null()
         })
     }
+
+    /// Returns whether the run can succeed although the step fails.
+    pub fn tolerates_failure(&self) -> bool {
+        self.continue_on_failure && self.repair != Some(super::RepairRole::Fault)
+    }
+
     /// Returns whether an exit code of the step's container means success.
     pub fn accepts(&self, exit_code: i32) -> bool {
         exit_code == 0 || matches!(&self.action, Action::Pod(pod) if pod.accepted_exit_codes.contains(&exit_code))
@@ -255,7 +265,7 @@ pub(super) fn parse_steps(
 }
 
 impl StepGroup {
-    const fn single(index: usize, background: bool) -> Self {
+    pub(super) const fn single(index: usize, background: bool) -> Self {
         Self { steps: index..index + 1, background, independent: false, fail_fast: true }
     }
 }
@@ -391,6 +401,8 @@ pub(super) fn parse_step(
     Ok(StepPlan {
         checked_outputs: Vec::new(),
         load_recovery: None,
+        residue_monitors: Vec::new(),
+        repair: None,
         client_loads: Vec::new(),
         path,
         item: None,

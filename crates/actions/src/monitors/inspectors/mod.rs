@@ -45,7 +45,7 @@ use soak_helper::{
 };
 use soak_limits::{clock, memory::CacheMemory};
 use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
-use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Subject, resources};
+use soak_plan::monitor::{ContainerReadings, Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
 use trials::{Trial, Trials};
 
 pub use plan::InspectorNames;
@@ -183,7 +183,7 @@ impl Inspectors {
                 Err(cause) => problem = problem.or(Some(format!("pod {}: {cause}", target.pod.name_any()))),
             }
         }
-        let unknown = self.readers.iter().find_map(|it| self.peers.find_unknown(&it.received.lock().inspection));
+        let unknown = self.readers.iter().find_map(|it| self.peers.find_unknown(&it.received.lock()));
         if let Some(address) = unknown {
             self.peers.look_up(address, place.api.clone().into_client(), place.namespace, &all_pods).await;
         }
@@ -213,9 +213,15 @@ impl Inspectors {
                 }
             }
             results.collections.append(&mut received.collections);
-            self.peers.rename(&mut received.inspection);
+            self.peers.rename(&mut received);
+            let have_ended = received.has_ended || received.is_stopping;
+            if !have_ended {
+                received.confirmed_readings = received.readings.clone();
+            }
             if !received.inspection.all_series.is_empty() {
-                results.latest.push(received.inspection.clone());
+                let (inspection, readings) = (received.inspection.clone(), received.confirmed_readings.clone());
+                results.latest.push(inspection.clone());
+                results.readings.push(ContainerReadings { inspection, readings, have_ended });
             }
         }
         results
@@ -307,6 +313,7 @@ impl Inspectors {
             has_host_network: target.pod_spec.host_network == Some(true),
             pprof_port: monitor.pprof_port,
             gauges: monitor.gauges.clone(),
+            searches_residues: monitor.residues.is_some(),
             ignore,
         };
         let container = target.container(name, &image, &["inspect", "--key", name, &json!(config).to_string()]);
@@ -361,7 +368,7 @@ impl Inspectors {
             return Ok(&self.readers[index]);
         }
         let resources: Vec<Resource> = resources(monitor).collect();
-        let bytes = (self.readers.len() + 1) * (STREAM_BYTES + MAX_LINE_BYTES * resources.len());
+        let bytes = (self.readers.len() + 1) * (STREAM_BYTES + Readings::MAX_BYTES + MAX_LINE_BYTES * resources.len());
         self.memory.resize(bytes).map_err(|error| error.to_string())?;
         let pod = target.pod.name_any();
         let inspection = Inspection {
@@ -376,6 +383,7 @@ impl Inspectors {
             pod,
             container: name.to_owned(),
             interval: self.interval,
+            searches_residues: monitor.residues.is_some(),
             resources,
             redact: self.settings.redact.clone(),
             signals: self.settings.signals.clone(),
@@ -416,6 +424,7 @@ impl Inspectors {
             let found = find_pod(pods, &reader.id);
             let mut received = reader.received.lock();
             received.has_ended |= found.and_then(|(pod, name)| ephemeral::state(pod, name)) != Some(State::Running);
+            received.is_stopping |= found.is_some_and(|(pod, _)| pod.metadata.deletion_timestamp.is_some());
             let target = found.and_then(|(pod, _)| Target::find(pod, container));
             let end = target.and_then(|it| it.end_after(received.inspection.restarts));
             if !received.inspection.ran_out_of_memory && end.is_some_and(|it| it.is_out_of_memory) {

@@ -8,7 +8,7 @@ use kube::{
     api::{DynamicObject, ListParams},
 };
 
-use soak_api::checkpoint::Inspection;
+use super::reader::Received;
 use soak_net::cluster::error::ApiFailure;
 
 /// Maximum number of addresses that a monitor looks up.
@@ -21,13 +21,12 @@ const MAX_SERVICES: u32 = 250;
 pub(super) struct Peers(BTreeMap<IpAddr, Option<String>>);
 
 impl Peers {
-    /// Returns an address of an inspection that must be looked up.
-    pub(super) fn find_unknown(&self, inspection: &Inspection) -> Option<IpAddr> {
+    /// Returns an address in the log of an inspector that must be looked up.
+    pub(super) fn find_unknown(&self, received: &Received) -> Option<IpAddr> {
         if self.0.len() >= MAX_ADDRESSES {
             return None;
         }
-        let mut addresses = inspection.all_series.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
-        addresses.find(|address| !address.is_loopback() && !self.0.contains_key(address))
+        addresses_in(received).find(|address| !address.is_loopback() && !self.0.contains_key(address))
     }
 
     /// Finds the Service that has an address, or that selects the pod with it. `pods` are all pods of the namespace.
@@ -45,19 +44,34 @@ impl Peers {
     }
 
     /// Replaces the known addresses in the names of sites.
-    pub(super) fn rename(&self, inspection: &mut Arc<Inspection>) {
-        let name_of = |peer: Option<IpAddr>| self.0.get(&peer?)?.as_ref();
-        if !inspection.all_series.iter().flat_map(|it| &it.sites).any(|site| name_of(site.peer).is_some()) {
+    pub(super) fn rename(&self, received: &mut Received) {
+        let name_of = |address: IpAddr| self.0.get(&address)?.as_ref();
+        if !addresses_in(received).any(|address| name_of(address).is_some()) {
             return;
         }
-        for site in Arc::make_mut(inspection).all_series.iter_mut().flat_map(|it| &mut it.sites) {
-            if let Some(name) = name_of(site.peer)
-                && let Some(address) = site.peer.take()
+        let rename = |site: &mut String, peer: &mut Option<IpAddr>| {
+            if let Some(name) = peer.and_then(name_of)
+                && let Some(address) = peer.take()
             {
-                site.name = site.name.replace(&host(address), name);
+                *site = site.replace(&host(address), name);
             }
+        };
+        for site in Arc::make_mut(&mut received.inspection).all_series.iter_mut().flat_map(|it| &mut it.sites) {
+            rename(&mut site.name, &mut site.peer);
+        }
+        let readings = Arc::make_mut(&mut received.readings);
+        readings.change_peers(|change| rename(&mut change.site, &mut change.peer));
+        for group in readings.waits.iter_mut().flat_map(|waits| &mut waits.connections) {
+            rename(&mut group.name, &mut group.peer);
         }
     }
+}
+
+fn addresses_in(Received { inspection, readings, .. }: &Received) -> impl Iterator<Item = IpAddr> {
+    let of_sites = inspection.all_series.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
+    let of_changes = readings.all().flat_map(|it| &it.changes).filter_map(|change| change.peer);
+    let of_waits = readings.waits.iter().flat_map(|it| &it.connections).filter_map(|group| group.peer);
+    of_sites.chain(of_waits).chain(of_changes)
 }
 
 async fn find_name(

@@ -16,25 +16,37 @@ use super::Signals;
 
 use crate::log_lines::LogLines;
 use soak_api::{
-    checkpoint::{Inspection, Resource, ResourceSeries},
+    checkpoint::{Frame, Inspection, Reading, Resource, ResourceSeries, Waits},
     records::Collection,
     text,
 };
 use soak_helper::ephemeral::inspect::{Line, MAX_SERIES_INTERVAL};
-use soak_limits::fair;
+use soak_limits::{clock, fair};
 use soak_net::cluster::error::{ApiFailure, Class};
+use soak_plan::monitor::Readings;
 
 /// Delay before a log is opened again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Maximum number of collections between two evaluations.
 const MAX_COLLECTIONS: usize = 64;
 
+/// Maximum number of lines that an inspector prints with each sample, in addition to its series.
+const MAX_LINES_PER_SAMPLE: u64 = 4;
+/// Limit for the numbers in a reading. The sum of larger ones could be infinite, which the status can't hold.
+const MAX_VALUE: f64 = 1e18;
+
 /// Function that removes the values of Secrets from a string.
 pub type Redact = Arc<dyn Fn(String) -> String + Send + Sync>;
 
 /// Content of a log so far.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about the program, the pod and the log")]
 pub(super) struct Received {
     pub(super) inspection: Arc<Inspection>,
+    pub(super) readings: Arc<Readings>,
+    /// Readings at the latest time at which the container was known to run normally.
+    pub(super) confirmed_readings: Arc<Readings>,
+    /// Whether the pod is being deleted.
+    pub(super) is_stopping: bool,
     /// Latest values.
     pub(super) values: BTreeMap<Resource, f64>,
     /// Whether the runtime of the program isn't known yet.
@@ -77,6 +89,8 @@ pub(super) struct Log {
     pub(super) pod: String,
     pub(super) container: String,
     pub(super) interval: Duration,
+    /// Whether faults wait for the readings.
+    pub(super) searches_residues: bool,
     /// Resources of the monitor. The target can write to the log too, so others are ignored.
     pub(super) resources: Vec<Resource>,
     pub(super) redact: Redact,
@@ -106,6 +120,9 @@ impl Log {
         let id = inspection.id.clone();
         let received = Arc::new(Mutex::new(Received {
             inspection: Arc::new(inspection),
+            readings: Arc::default(),
+            confirmed_readings: Arc::default(),
+            is_stopping: false,
             values: BTreeMap::new(),
             heard_at: Instant::now(),
             collections: Vec::new(),
@@ -137,7 +154,8 @@ impl Log {
     async fn read(&self, until: &mut DateTime<Utc>, received: &Mutex<Received>) -> Result<(), ApiFailure> {
         // These lines include the latest series of each resource.
         let samples = MAX_SERIES_INTERVAL.as_secs() / self.interval.as_secs().max(1);
-        let tail_lines = Some(i64::try_from(samples).unwrap_or(0) + 48);
+        let lines = if self.searches_residues { samples * MAX_LINES_PER_SAMPLE } else { samples };
+        let tail_lines = Some(i64::try_from(lines).unwrap_or(0) + 56);
         let params =
             LogParams { container: Some(self.container.clone()), follow: true, tail_lines, ..LogParams::default() };
         let mut log = LogLines::open(&self.api, &self.pod, params, None).await?;
@@ -148,13 +166,13 @@ impl Log {
                 && let Ok(line) = serde_json::from_str(&line)
             {
                 *until = at;
-                self.add(line, &mut received.lock());
+                self.add(line, at, &mut received.lock());
             }
         }
         Ok(())
     }
 
-    fn add(&self, line: Line, received: &mut Received) {
+    fn add(&self, line: Line, written_at: DateTime<Utc>, received: &mut Received) {
         received.heard_at = Instant::now();
         match line {
             Line::Sample { runtime, is_starting, mut values } => {
@@ -176,6 +194,19 @@ impl Log {
                 all_series.sort_by(|one, other| one.resource.cmp(&other.resource));
             }
             Line::Series(_) => {}
+            Line::Readings(new) => {
+                let readings = Arc::make_mut(&mut received.readings);
+                readings.compare_clocks(written_at, clock::now());
+                let is_valid = |it: &Reading| self.resources.contains(&it.resource) && it.total.abs() < MAX_VALUE;
+                new.into_iter().filter(is_valid).for_each(|reading| readings.add(self.clean_reading(reading)));
+                if self.searches_residues {
+                    self.news.notify_one();
+                }
+            }
+            Line::Waits(waits) => {
+                let waits = Waits { pod: received.inspection.pod.clone(), ..self.clean_waits(waits) };
+                Arc::make_mut(&mut received.readings).waits = Some(waits);
+            }
             Line::Collection { at, milliseconds } => {
                 Arc::make_mut(&mut received.inspection).pause_milliseconds = milliseconds;
                 if received.collections.len() < MAX_COLLECTIONS {
@@ -190,18 +221,42 @@ impl Log {
         }
     }
 
-    /// Limits the size of a series, and removes the values of Secrets from its names.
+    /// Limits the size of a string from the pod, and removes the values of Secrets from it.
+    fn clean_text(&self, text: &mut String, limit: usize) {
+        *text = text::cut(&text::printable(&(self.redact)(std::mem::take(text))), limit);
+    }
+
+    fn clean_site(&self, name: &mut String, stack: &mut Vec<Frame>) {
+        stack.truncate(ResourceSeries::MAX_FRAMES);
+        stack.shrink_to_fit();
+        let names = stack.iter_mut().flat_map(|frame| [&mut frame.function, &mut frame.file]);
+        names.chain([name]).for_each(|name| self.clean_text(name, ResourceSeries::MAX_NAME_BYTES));
+    }
+
     fn clean(&self, mut series: ResourceSeries) -> ResourceSeries {
-        let clean =
-            |name: &mut String, limit| *name = text::cut(&text::printable(&(self.redact)(std::mem::take(name))), limit);
         series.sites.truncate(ResourceSeries::MAX_SITES);
-        for site in &mut series.sites {
-            site.stack.truncate(ResourceSeries::MAX_FRAMES);
-            site.stack.shrink_to_fit();
-            let names = site.stack.iter_mut().flat_map(|frame| [&mut frame.function, &mut frame.file]);
-            names.chain([&mut site.name]).for_each(|name| clean(name, ResourceSeries::MAX_NAME_BYTES));
-        }
-        series.gap.iter_mut().for_each(|gap| clean(&mut gap.message, text::MESSAGE));
+        series.sites.iter_mut().for_each(|site| self.clean_site(&mut site.name, &mut site.stack));
+        series.gap.iter_mut().for_each(|gap| self.clean_text(&mut gap.message, text::MESSAGE));
         series
+    }
+
+    fn clean_reading(&self, mut reading: Reading) -> Reading {
+        reading.changes.retain(|it| it.amount.abs().max(it.objects.unwrap_or(0.0).abs()) < MAX_VALUE);
+        reading.changes.truncate(Reading::MAX_CHANGES);
+        reading.changes.shrink_to_fit();
+        reading.changes.iter_mut().for_each(|it| self.clean_text(&mut it.site, ResourceSeries::MAX_NAME_BYTES));
+        reading.at = reading.at.clamp(0, DateTime::<Utc>::MAX_UTC.timestamp_millis());
+        reading
+    }
+
+    fn clean_waits(&self, mut waits: Waits) -> Waits {
+        for groups in [&mut waits.connections, &mut waits.stacks] {
+            groups.truncate(Waits::MAX_GROUPS);
+            groups.shrink_to_fit();
+            for group in groups {
+                self.clean_site(&mut group.name, &mut group.stack);
+            }
+        }
+        waits
     }
 }

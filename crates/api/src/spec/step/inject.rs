@@ -28,6 +28,16 @@ impl InjectStep {
     pub const LOAD_RECOVERY: &str = "loadRecoverySeconds";
     /// Name of the output with the number of target pods that are not ready, for a step that waits for a load.
     pub const UNREADY_TARGETS: &str = "unreadyTargets";
+    /// Name of the output that says what was still wrong with a load that has not recovered.
+    pub const LOAD_SYMPTOM: &str = "loadSymptom";
+    /// Name of the output with the names of the target pods, separated by commas. It is missing if they are many.
+    pub const TARGET_PODS: &str = "targetPods";
+    /// Name of the output with the number of clients of a `clients` fault.
+    pub const CLIENTS: &str = "clients";
+    /// Name of the output with the time from which the step has waited for the inspectors of a search for residues.
+    pub const RECOVERED_AT: &str = "recoveredAt";
+    /// Name of the output with the largest number of objects of one class that a JVM has gained with the fault.
+    pub const LEFT_OBJECTS: &str = "leftObjects";
     /// Name of the output with the start of the fault.
     pub const INJECTED_AT: &str = "injectedAt";
     /// Name of the output with the end of a fault that lasts until it is reverted.

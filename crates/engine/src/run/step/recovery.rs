@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{StepInput, set_message, stop};
-use crate::{Context, loads::health};
+use crate::{Context, faults, loads::health};
 use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
@@ -20,8 +20,7 @@ use soak_plan::{
 
 /// Time by which the ticks of a load that sends can be late.
 const TICK_DELAY: TimeDelta = TimeDelta::seconds(30);
-/// Output with what was still wrong at the timeout. The result of dead connections comes later, when their reset has cured it.
-const SYMPTOM: &str = "loadSymptom";
+
 /// Output with the time for which a healthy load has waited for a target, until the result replaces it.
 const UNREADY_SECONDS: &str = "unreadySeconds";
 
@@ -54,11 +53,11 @@ pub(super) fn watch_active_fault(
     let Some(recovery) = input.plan.load_recovery.as_ref().filter(|it| it.trouble.lasts_until_recovery()) else {
         return;
     };
-    let Some(fault) = step.fault().filter(|_| step.state == StepState::Active) else { return };
+    let (StepState::Active, Some(fault)) = (step.state, step.fault()) else { return };
     let period = Period { from: fault.injected_at, until: fault.injected_at + recovery.timeout.as_chrono() };
     let (name, value) = match judge(recovery, period, is_unready, step, context) {
         Judgment::Recovered(seconds) => (InjectStep::LOAD_RECOVERY, OutputValue::Number(seconds)),
-        Judgment::NotRecovered(symptom) => (SYMPTOM, OutputValue::Text(symptom)),
+        Judgment::NotRecovered(symptom) => (InjectStep::LOAD_SYMPTOM, OutputValue::Text(symptom)),
         Judgment::Waiting | Judgment::Silent => return,
     };
     step.outputs.insert(name.into(), value);
@@ -74,11 +73,14 @@ pub(super) fn complete(
 ) -> Option<StepResult> {
     let is_stopped = step.state == StepState::Stopping;
     let has_failed = result.failure.as_ref().is_some_and(|it| !(is_stopped && it.reason == Reason::Aborted));
-    let fault = StepFault::from_outputs(&result.outputs).filter(|_| !has_failed);
+    if has_failed {
+        return Some(result);
+    }
+    let fault = StepFault::from_outputs(&result.outputs);
     let Some((recovery, fault)) = input.plan.load_recovery.as_ref().zip(fault) else { return Some(result) };
     let period = period(recovery, fault, &result.outputs);
     let unready = result.outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
-    let judgment = match (step.outputs.get(InjectStep::LOAD_RECOVERY), step.outputs.get(SYMPTOM)) {
+    let judgment = match (step.outputs.get(InjectStep::LOAD_RECOVERY), step.outputs.get(InjectStep::LOAD_SYMPTOM)) {
         (Some(OutputValue::Number(seconds)), _) => Judgment::Recovered(*seconds),
         (_, Some(OutputValue::Text(symptom))) => Judgment::NotRecovered(symptom.clone()),
         _ => judge(recovery, period, unready > Some(0.0), step, context),
@@ -102,16 +104,22 @@ pub(super) fn complete(
             let unhealthy_at = context.loads.health.get(load).and_then(|it| it.unhealthy_at);
             let was_noticed = unhealthy_at > step.started_at.map(|at| at.timestamp_millis());
             if !was_noticed && matches!(recovery.trouble, Trouble::Connections(_) | Trouble::OtherNetwork) {
-                add_shortfall(
-                    &mut result,
-                    format!(
-                        "load {load} never noticed it, so the recovery wasn't tested; add a request that needs the peers"
-                    ),
+                // The shortfall of the injection says why, for example that the target has no connection.
+                let cause = match result.outputs.get(InjectStep::SHORTFALL) {
+                    Some(OutputValue::Text(shortfall)) => shortfall.clone(),
+                    _ => format!("load {load} never noticed it"),
+                };
+                let message = format!(
+                    "{cause}, so the recovery wasn't tested; if the pods have peers, request a path that needs them (init --path)"
                 );
+                result.outputs.insert(InjectStep::SHORTFALL.into(), OutputValue::Text(message));
             }
         }
         Judgment::NotRecovered(symptom) => {
-            let message = sentence::not_recovered(recovery, &result.outputs, period.until - period.from, &symptom);
+            let fault = faults::title(recovery.trouble, &step.name, &result.outputs);
+            let message =
+                sentence::not_recovered(recovery, &fault, &result.outputs, period.until - period.from, &symptom);
+            result.outputs.insert(InjectStep::LOAD_SYMPTOM.into(), OutputValue::Text(symptom));
             result.failure = Some(Failure { reason: Reason::NotRecovered, message, ..Failure::default() });
         }
     }

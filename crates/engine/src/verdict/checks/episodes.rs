@@ -3,16 +3,19 @@
 //! A sample that may belong to either side of a boundary counts for neither. So a fault dilutes no check of the calm time, and the calm time
 //! no check of the fault. The exception is a failure near a fault, which counts for the fault.
 
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, Utc};
 
 use super::timed::Moment;
 use crate::Context;
 use soak_api::{
     RunState,
-    checkpoint::{Episode, SectionStatus, StepFault},
+    checkpoint::{Episode, SectionStatus, StepFault, TimeRange},
 };
 use soak_plan::{
     Plan, StepObservation,
+    monitor::MonitorPlan,
     run::{Period, TimeFilter},
 };
 
@@ -21,14 +24,31 @@ const MAX_EPISODES: usize = 64;
 /// Time after the step of a fault in which the system can still feel it, in milliseconds. A Service, for example, needs time to use a ready pod.
 const AFTERMATH: i64 = 10_000;
 
-/// Brings the episodes that checks select up to date.
+/// Returns the times in which the lines of `podLogs` monitors don't match, by the name of their monitor.
+pub fn ignored_times(plan: &Plan, status: &RunState) -> BTreeMap<String, Vec<TimeRange>> {
+    let episodes = status.checks.as_ref().map_or(&[][..], |checks| &checks.episodes);
+    let time = |millis: i64| DateTime::from_timestamp_millis(millis).unwrap_or(DateTime::<Utc>::MAX_UTC);
+    let range = |it: &Episode| TimeRange {
+        from: time(it.from),
+        until: time(it.until.map_or(i64::MAX, |until| until.saturating_add(AFTERMATH))),
+    };
+    let of_monitor = |monitor: &MonitorPlan| {
+        let is_ignored =
+            |it: &&Episode| monitor.ignored_periods.iter().any(|period| period.includes(&it.phase, it.step.as_deref()));
+        (monitor.name.clone(), episodes.iter().filter(is_ignored).map(range).collect())
+    };
+    plan.monitors.iter().filter(|monitor| !monitor.ignored_periods.is_empty()).map(of_monitor).collect()
+}
+
+/// Brings the episodes that checks and monitors select up to date.
 pub(super) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
-    let filters = plan.criteria.checks.iter().flat_map(|check| &check.time.filters);
-    if filters.clone().next().is_none() {
+    let periods = plan.criteria.checks.iter().flat_map(|check| &check.time.filters).map(|filter| &filter.period);
+    let periods = periods.chain(plan.monitors.iter().flat_map(|monitor| &monitor.ignored_periods));
+    if periods.clone().next().is_none() {
         return;
     }
     let mut current = status.current_section.as_ref().map_or(Vec::new(), |it| find(plan, status, it, context));
-    current.retain(|it| filters.clone().any(|filter| filter.period.includes(&it.phase, it.step.as_deref())));
+    current.retain(|it| periods.clone().any(|period| period.includes(&it.phase, it.step.as_deref())));
     let episodes = &mut status.checks.get_or_insert_default().episodes;
     let is_same = |one: &Episode, other: &Episode| one.phase == other.phase && one.step == other.step;
     for open in episodes.iter_mut().filter(|it| it.until.is_none()) {

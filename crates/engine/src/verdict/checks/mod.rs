@@ -9,7 +9,7 @@
 pub mod baseline;
 mod collect;
 mod disturbance;
-mod episodes;
+pub(crate) mod episodes;
 mod evaluate;
 mod growth;
 pub(crate) mod leaks;

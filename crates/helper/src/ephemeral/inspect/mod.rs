@@ -4,6 +4,7 @@
 //!
 //! This folder may use the processes of the target.
 
+mod changes;
 mod descriptors;
 mod gauges;
 mod http;
@@ -31,7 +32,7 @@ use crate::ExitStatus;
 use runtimes::Program;
 use schedule::Schedule;
 use soak_api::{
-    checkpoint::{Gap, GapCause, Resource, Runtime},
+    checkpoint::{Gap, GapCause, Resource, Runtime, Waits},
     text,
 };
 use tracker::{Snapshot, Tracker};
@@ -109,7 +110,13 @@ impl Inspector {
     fn new(config: Config) -> Self {
         let width = config.interval.as_millis().try_into().unwrap_or(u64::MAX);
         let trackers = Trackers { all: BTreeMap::new(), width };
-        Self { schedule: Schedule::new(config.interval), config, trackers, program: None, is_starting: true }
+        Self {
+            schedule: Schedule::new(config.interval, config.searches_residues),
+            config,
+            trackers,
+            program: None,
+            is_starting: true,
+        }
     }
 
     async fn run(&mut self) -> ExitStatus {
@@ -133,7 +140,12 @@ impl Inspector {
             self.count(age, &processes).await;
             let has_collected = self.collect(started, &processes).await;
             self.print_sample();
-            if has_collected || self.schedule.is_print_due(age) {
+            self.print_readings();
+            if self.schedule.take_waits(age) {
+                self.print_waits(&processes);
+            }
+            // Series are long, and a search for residues collects with each sample.
+            if has_collected && !self.config.searches_residues || self.schedule.is_print_due(age) {
                 self.print_series();
             }
             if self.schedule.is_print_due(age) {
@@ -194,6 +206,28 @@ impl Inspector {
         let values = self.trackers.all.iter().filter_map(|(resource, it)| Some((resource.clone(), it.latest?)));
         let runtime = self.program.as_ref().map_or(Runtime::Other, |it| it.runtime);
         print(Line::Sample { runtime, is_starting: self.is_starting, values: values.collect() });
+    }
+
+    fn print_readings(&mut self) {
+        let all = self.trackers.all.iter_mut();
+        let readings: Vec<_> = all.filter_map(|(resource, tracker)| tracker.take_reading(resource)).collect();
+        if !readings.is_empty() {
+            print(Line::Readings(readings));
+        }
+    }
+
+    fn print_waits(&self, processes: &[Process]) {
+        let groups = |resource| self.trackers.all.get(&resource).map(|it| it.largest_groups.clone());
+        let threads = match &self.program {
+            Some(program) if self.config.searches_residues => program.thread_stacks(processes),
+            _ => None,
+        };
+        print(Line::Waits(Waits {
+            pod: String::new(),
+            at: Utc::now(),
+            connections: groups(Resource::Sockets).unwrap_or_default(),
+            stacks: threads.or_else(|| groups(Resource::Goroutines)).unwrap_or_default(),
+        }));
     }
 
     fn print_series(&self) {

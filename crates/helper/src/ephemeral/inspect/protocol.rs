@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{Resource, ResourceSeries, Runtime},
+    checkpoint::{Reading, Resource, ResourceSeries, Runtime, Waits},
     spec::monitor::Gauges,
 };
 
@@ -33,6 +33,9 @@ pub struct Config {
     pub gauges: Option<Gauges>,
     /// Parts of the names of sites that don't count.
     pub ignore: Vec<String>,
+    /// Whether each sample needs the sites and the heap, so that the times before and after a fault can be compared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub searches_residues: bool,
 }
 
 /// Whether an inspector may send signals and force garbage collections.
@@ -68,6 +71,10 @@ pub enum Line {
     /// Course of a resource since the start. It replaces all earlier ones, so a reader needs only the end of the log.
     #[serde(rename = "profile")]
     Series(ResourceSeries),
+    /// Resources whose sites were just measured.
+    Readings(Vec<Reading>),
+    /// Largest groups of sockets and stacks. It replaces all earlier ones.
+    Waits(Waits),
     /// Forced garbage collection.
     Collection { at: DateTime<Utc>, milliseconds: u32 },
     /// Signal that is sent at a time.
@@ -86,18 +93,32 @@ pub enum SignalState {
 }
 
 impl Line {
-    /// Returns the line as JSON. A series that is too long loses the stacks of its last sites, and then these sites.
+    /// Returns the line as JSON, without the details that make it too long.
     pub(super) fn encode(mut self) -> String {
         loop {
             let text = serde_json::to_string(&self).unwrap_or_default();
-            let Self::Series(ResourceSeries { sites, .. }) = &mut self else { return text };
-            if text.len() <= MAX_LINE_BYTES || sites.is_empty() {
+            if text.len() <= MAX_LINE_BYTES || !self.drop_detail() {
                 return text;
             }
-            match sites.iter_mut().rfind(|site| !site.stack.is_empty()) {
-                Some(site) => site.stack.clear(),
-                None => drop(sites.pop()),
+        }
+    }
+
+    /// Removes the least important detail, and returns whether there was one. A series loses the stacks of its last sites before these sites.
+    fn drop_detail(&mut self) -> bool {
+        match self {
+            Self::Series(ResourceSeries { sites, .. }) => {
+                let Some(site) = sites.iter_mut().rfind(|site| !site.stack.is_empty()) else {
+                    return sites.pop().is_some();
+                };
+                site.stack.clear();
+                true
             }
+            Self::Readings(all) => {
+                let longest = all.iter_mut().max_by_key(|reading| reading.changes.len());
+                longest.and_then(|reading| reading.changes.pop()).is_some()
+            }
+            Self::Waits(waits) => waits.stacks.pop().is_some(),
+            Self::Sample { .. } | Self::Collection { .. } | Self::Signal { .. } => false,
         }
     }
 }

@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
+use super::changes::ReportedSites;
 use soak_analysis::late_rise;
 use soak_api::{
-    checkpoint::{Frame, Gap, Resource, ResourceSeries, Site, Track},
+    checkpoint::{Frame, Gap, Reading, Resource, ResourceSeries, Site, SiteChange, Track, WaitGroup, Waits},
     text,
 };
 
@@ -17,12 +18,20 @@ const OWN_SITES: usize = 3;
 
 /// Part of a resource that a site holds at one time.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Share {
-    value: f64,
-    is_generic: bool,
-    peer: Option<IpAddr>,
+pub(super) struct Share {
+    pub(super) value: f64,
+    /// Number of objects of a class.
+    pub(super) objects: Option<f64>,
+    pub(super) is_generic: bool,
+    pub(super) peer: Option<IpAddr>,
     /// Largest stack, with its value.
     stack: (Vec<Frame>, f64),
+}
+
+impl Share {
+    pub(super) fn without_stack(&self) -> Self {
+        Self { stack: (Vec::new(), 0.0), ..*self }
+    }
 }
 
 /// Sites of a resource at one time.
@@ -51,6 +60,27 @@ impl<'a> Snapshot<'a> {
         if let Some(share) = self.shares.get_mut(name) {
             share.peer = peer;
         }
+    }
+
+    /// Adds the objects of a class.
+    pub(super) fn add_class(&mut self, name: &str, is_generic: bool, bytes: f64, objects: f64) {
+        self.add(name, is_generic, bytes);
+        if let Some(share) = self.shares.get_mut(name) {
+            *share.objects.get_or_insert(0.0) += objects;
+        }
+    }
+
+    /// Returns the largest sites, largest first.
+    pub(super) fn largest_groups(&self) -> Vec<WaitGroup> {
+        let mut all: Vec<_> = self.shares.iter().filter(|(_, share)| share.value >= 0.5).collect();
+        all.sort_by(|(_, one), (_, other)| other.value.total_cmp(&one.value));
+        let group = |(name, share): (&String, &Share)| WaitGroup {
+            name: name.clone(),
+            count: share.value.round(),
+            stack: share.stack.0.clone(),
+            peer: share.peer,
+        };
+        all.into_iter().take(Waits::MAX_GROUPS).map(group).collect()
     }
 
     /// Adds all sites of another snapshot as one generic site.
@@ -124,6 +154,11 @@ pub(super) struct Tracker {
     pub(super) latest: Option<f64>,
     pub(super) limit: Option<f64>,
     pub(super) gap: Option<Gap>,
+    /// Largest sites of the latest snapshot.
+    pub(super) largest_groups: Vec<WaitGroup>,
+    reported: ReportedSites,
+    /// Time, total and changes of the latest snapshot, until they are printed.
+    unprinted: Option<(i64, f64, Vec<SiteChange>)>,
 }
 
 impl Tracker {
@@ -138,6 +173,9 @@ impl Tracker {
             latest: None,
             limit: None,
             gap: None,
+            largest_groups: Vec::new(),
+            reported: ReportedSites::default(),
+            unprinted: None,
         }
     }
 
@@ -152,12 +190,15 @@ impl Tracker {
     pub(super) fn add_snapshot(&mut self, millis: i64, mut snapshot: Snapshot<'_>) {
         self.latest = Some(snapshot.total);
         self.has_ignored_sites = snapshot.ignored > 0.0;
-        self.total.record(millis, (snapshot.total - snapshot.ignored).max(0.0));
+        let total = (snapshot.total - snapshot.ignored).max(0.0);
+        self.total.record(millis, total);
+        self.largest_groups = snapshot.largest_groups();
+        self.unprinted = Some((millis, total.round(), self.reported.take_changes(&snapshot.shares)));
         snapshot.keep_largest(MAX_TRACKED / 2, |name| self.sites.contains_key(name));
         for site in self.sites.values_mut().filter(|site| !snapshot.shares.contains_key(&site.name)) {
             site.track.record(millis, 0.0);
         }
-        for (name, Share { value, is_generic, peer, stack: (stack, _) }) in snapshot.shares {
+        for (name, Share { value, is_generic, peer, stack: (stack, _), objects: _ }) in snapshot.shares {
             let track = self.sites.remove(&name).map_or_else(|| self.empty.clone(), |site| site.track);
             let site = self.sites.entry(name.clone()).or_insert(Site { name, stack, is_generic, peer, track });
             site.track.record(millis, value);
@@ -168,6 +209,12 @@ impl Tracker {
             let name = smallest.map(|site| site.name.clone()).unwrap_or_default();
             self.sites.remove(&name);
         }
+    }
+
+    /// Returns the reading of the latest snapshot, but only once.
+    pub(super) fn take_reading(&mut self, resource: &Resource) -> Option<Reading> {
+        let (at, total, changes) = self.unprinted.take()?;
+        Some(Reading { resource: resource.clone(), at, total, changes })
     }
 
     /// Returns the course with the sites that have grown most.

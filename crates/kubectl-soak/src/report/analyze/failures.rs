@@ -14,6 +14,7 @@ use soak_api::{
     Reason,
     checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState},
     records::{ArtifactRecord, CycleRecord, StepRecord},
+    spec::step::InjectStep,
     text,
 };
 
@@ -126,6 +127,17 @@ pub(crate) fn sections_of<'a>(run: &'a RunRecords, group: &FailureGroup) -> Vec<
     let has_failure =
         |record: &&CycleRecord| describe_failures(record).any(|it| it.step == group.step && key(&it) == wanted);
     run.sections().filter(|record| record.outcome == Outcome::Failed).filter(has_failure).collect()
+}
+
+/// Returns the steps of a group after whose faults a load has not recovered, oldest first.
+pub(crate) fn unrecovered_steps<'a>(group: &FailureGroup, sections: &[&'a CycleRecord]) -> Vec<&'a StepRecord> {
+    let phases = sections.iter().flat_map(|section| &section.phases).filter(|phase| phase.name == group.phase);
+    phases.flat_map(|phase| &phase.steps).filter(|step| step.name == group.step && has_not_recovered(step)).collect()
+}
+
+/// Returns whether a load has not recovered from the fault of a step.
+pub(crate) fn has_not_recovered(step: &StepRecord) -> bool {
+    step.reason == Reason::NotRecovered && step.outputs.contains_key(InjectStep::LOAD_SYMPTOM)
 }
 
 /// Returns the failure that ended a section, and those of its other steps.

@@ -10,6 +10,8 @@ use soak_api::{
 
 /// Time during which a fault was active.
 pub(crate) struct FaultPeriod {
+    /// Step as `PHASE/STEP`.
+    pub(crate) step: String,
     /// Name of the step, with the fault and its targets.
     pub(crate) name: String,
     pub(crate) from: DateTime<Utc>,
@@ -38,7 +40,7 @@ fn fault_period(phase: &PhaseRecord, step: &StepRecord) -> Option<FaultPeriod> {
     let details = [text("fault"), text("targets")];
     let details: Vec<&str> = details.into_iter().flatten().collect();
     let name = if details.is_empty() { step.name.clone() } else { format!("{} ({})", step.name, details.join(" on ")) };
-    Some(FaultPeriod { name, from, to: to.max(from) })
+    Some(FaultPeriod { step: format!("{}/{}", phase.name, step.name), name, from, to: to.max(from) })
 }
 
 /// Time after a fault in which its failures can end.

@@ -4,6 +4,7 @@
 
 pub(crate) mod failures;
 pub(crate) mod fault_periods;
+pub(crate) mod leaks;
 mod load_timeline;
 mod loads;
 pub(crate) mod monitors;
@@ -82,6 +83,7 @@ pub(crate) fn analyze(run: &RunRecords, baseline: Option<&RunRecords>) -> Report
     if has_succeeded(&report) && report.cycles.completed > 0 {
         let loads: Vec<_> = records::summarized(run).collect();
         report.not_tested = find_untested(&loads, !report.faults.is_empty(), &report.checks);
+        report.not_tested.extend(run.summary.iter().flat_map(|summary| summary.not_tested.clone()));
     }
     report.recurrence = run.summary.as_ref().and_then(|summary| summary.recurrence.clone());
     report

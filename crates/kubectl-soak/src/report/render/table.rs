@@ -3,11 +3,12 @@
 use serde::Serialize;
 
 use crate::report::{
+    analyze::leaks,
     document::{FaultSummary, Report},
     sentences::format::{self, NONE, count, duration, latency, share},
 };
 use soak_api::{
-    MetricName,
+    MetricName, Reason,
     records::{FaultCounts, Figures, LoadRecord, RequestsRecord},
     spec::step::InjectStep,
 };
@@ -49,6 +50,9 @@ impl Table {
 pub(super) fn fault_table(report: &Report) -> Table {
     let or_none = |text: Option<String>| text.unwrap_or_else(|| NONE.to_owned());
     let share = |part: u32, all: u32| or_none((all > 0).then(|| format!("{} of {}", count(part), count(all))));
+    let is_load_recovery =
+        |name| matches!(MetricName::parse(name), MetricName::Output { output: InjectStep::LOAD_RECOVERY, .. });
+    let awaits_loads = report.metrics.iter().any(|metric| is_load_recovery(&metric.name));
     let row = |fault: &FaultSummary| {
         let FaultCounts { phase, step, cycles, failed_cycles, failed_requests } = &fault.counts;
         let effects = report
@@ -61,14 +65,25 @@ pub(super) fn fault_table(report: &Report) -> Table {
             |seconds: Option<f64>| if fault.lacks_recovery { NONE.to_owned() } else { or_none(seconds.map(duration)) };
         let load_recovery = MetricName::Output { step, output: InjectStep::LOAD_RECOVERY };
         let load_recovery = report.metrics.iter().find(|metric| MetricName::parse(&metric.name) == load_recovery);
+        let mut failures = report.failures.iter().filter(|it| (&it.phase, &it.step) == (phase, step));
+        let load_recovery = if !report.loads.is_empty() && failures.any(|it| it.reason == Reason::NotRecovered.as_str())
+        {
+            Some("no recovery".to_owned())
+        } else {
+            load_recovery.map(|metric| duration(metric.max))
+        };
+        // The recovery says more than the cycles, which other faults can fail too.
+        let failed_share = |part, all| if awaits_loads { NONE.to_owned() } else { share(part, all) };
         let cells =
             [
-                share(*failed_cycles, *cycles),
-                share(fault.other_failed_cycles, fault.other_cycles),
+                or_none(awaits_loads.then(|| count(*cycles))),
+                failed_share(*failed_cycles, *cycles),
+                failed_share(fault.other_failed_cycles, fault.other_cycles),
                 recovery(fault.median_recovery_seconds),
                 recovery(fault.median_after_revert_seconds),
                 recovery(fault.max_recovery_seconds),
-                or_none(load_recovery.map(|metric| duration(metric.max))),
+                or_none(load_recovery),
+                or_none(leaks::describe_left(report, &format!("{phase}/{step}"))),
                 or_none((!report.loads.is_empty()).then(|| count(*failed_requests))),
                 or_none(worst.filter(|it| it.failed_requests > 0).map(|it| duration(it.longest_failing_seconds))),
                 or_none(worst.map(|it| {
@@ -78,12 +93,14 @@ pub(super) fn fault_table(report: &Report) -> Table {
         (format!("{phase}/{step}"), cells)
     };
     let columns = [
+        "times",
         "failed cycles with it",
         "failed cycles without it",
         "median recovery",
         "of that, after the revert",
         "longest recovery",
         "longest wait for the load",
+        "left behind",
         "failed requests",
         "failing for up to",
         "P99 before → during",

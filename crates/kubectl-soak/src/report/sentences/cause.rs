@@ -1,17 +1,19 @@
 //! Failed checks and groups of failures in the order of their importance, each as one sentence with its counts.
 
+use chrono::{DateTime, Utc};
+
 use super::{
     collections, failed_checks, failed_sections,
     format::{count, counted},
 };
 use crate::report::{
-    analyze::failures,
+    analyze::{failures, leaks},
     document::{FailureGroup, Report},
     records::RunRecords,
 };
 use soak_api::{
     Reason,
-    checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase, SectionKind},
+    checkpoint::{Cause, CheckResult, Evidence, Outcome, ResidueEvidence, RunPhase, SectionKind},
     records::{CycleRecord, HistoryEntry, NO_WORK, Verdict, only_watches},
     spec::criteria::Statistic,
     text,
@@ -28,6 +30,8 @@ pub(crate) struct Problem<'a> {
 
 pub(crate) enum Subject<'a> {
     Check(&'a CheckResult),
+    /// A residue that the message of its check doesn't describe.
+    Residue(&'a CheckResult, &'a ResidueEvidence),
     /// A group with its stored sections, oldest first.
     Group(&'a FailureGroup, Vec<&'a CycleRecord>),
     /// A kind of section of which only the summary knows the failure.
@@ -39,6 +43,8 @@ impl Subject<'_> {
     fn rank(&self, verdict: &Verdict) -> u8 {
         let section = match self {
             Self::Check(check) => return if is_leak(&check.evidence) { 1 } else { 3 },
+            Self::Residue(..) => return 1,
+            Self::Group(group, sections) if !failures::unrecovered_steps(group, sections).is_empty() => return 1,
             Self::Group(group, _) => group.section,
             Self::Unstored(section) => *section,
         };
@@ -50,9 +56,19 @@ impl Subject<'_> {
             SectionKind::Cycle | SectionKind::Cleanup => 4,
         }
     }
+
+    /// Returns the start of a leak or of a hang. Each can cause the other, so the earlier one leads.
+    fn began_at(&self, run: &RunRecords) -> Option<DateTime<Utc>> {
+        match self {
+            Self::Check(check) => leaks::began_at(run, check),
+            Self::Residue(check, residue) => leaks::began_at(run, check).max(Some(residue.since)),
+            Self::Group(group, sections) => failures::unrecovered_steps(group, sections).first()?.started_at,
+            Self::Unstored(_) => None,
+        }
+    }
 }
 
-/// Returns the problems of a run. Causes come before their usual symptoms: a leak, then failed sections, then other checks.
+/// Returns the problems of a run. Causes come before their usual symptoms: leaks and hangs, then failed sections, then other checks.
 pub(crate) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Problem<'a>> {
     let checks = report.checks.iter().filter(|check| check.status.outcome == Outcome::Failed);
     let checks = checks.map(|check| Problem {
@@ -72,19 +88,27 @@ pub(crate) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Probl
             subject: Subject::Group(group, sections),
         }
     });
-    let mut all: Vec<Problem<'_>> = checks.chain(groups).collect();
+    let residues = report.checks.iter().flat_map(|check| {
+        let others = leaks::residues(check).skip(leaks::leading_residue(check).is_some().into());
+        let problem = move |it: &'a ResidueEvidence| Problem {
+            sentence: sentence(&it.message),
+            subject: Subject::Residue(check, it),
+        };
+        others.filter(|residue| residue.is_proven).map(problem)
+    });
+    let mut all: Vec<Problem<'_>> = checks.chain(residues).chain(groups).collect();
     if run.sections().next().is_none() {
         all.extend([SectionKind::Setup, SectionKind::Cycle, SectionKind::Cleanup].into_iter().filter_map(|section| {
             let description = failed_sections::describe_summarized(report, run, section)?;
             Some(Problem { sentence: sentence(&description), subject: Subject::Unstored(section) })
         }));
     }
-    all.sort_by_key(|problem| problem.subject.rank(&report.verdict));
+    all.sort_by_cached_key(|problem| (problem.subject.rank(&report.verdict), problem.subject.began_at(run)));
     all
 }
 
-/// Returns the sentence that explains the verdict.
-pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
+/// Returns whether the first problem of a run explains its verdict.
+pub(crate) fn leads_with_problem(report: &Report) -> bool {
     const EXPLAINED: [Reason; 6] = [
         Reason::CriteriaNotMet,
         Reason::FailurePolicyExceeded,
@@ -93,17 +117,31 @@ pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
         Reason::CleanupFailed,
         Reason::InfrastructureError,
     ];
+    let Verdict { phase, reason, .. } = &report.verdict;
+    *phase == RunPhase::Failed
+        && EXPLAINED.contains(reason)
+        && (*reason != Reason::InfrastructureError || report.cycles.succeeded == 0)
+}
+
+/// Returns the sentence of the first problem, and says how many more there are.
+fn describe_problems(report: &Report, run: &RunRecords) -> String {
+    match &problems(report, run)[..] {
+        [] => sentence(&report.verdict.message),
+        [only] => only.sentence.clone(),
+        [first, others @ ..] => {
+            extend(&first.sentence, &format!("the run has {}", counted(others.len() as u64, "more finding")))
+        }
+    }
+}
+
+/// Returns the sentence that explains the verdict.
+pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
     let verdict = &report.verdict;
-    let is_explained = EXPLAINED.contains(&verdict.reason)
-        && (verdict.reason != Reason::InfrastructureError || report.cycles.succeeded == 0);
     let explanation = match verdict.phase {
         RunPhase::Succeeded if report.cycles.completed > 0 => {
             with_clause(&describe_success(report), super::shortfalls::clauses(run).next())
         }
-        RunPhase::Failed if is_explained => problems(report, run)
-            .into_iter()
-            .next()
-            .map_or_else(|| sentence(&verdict.message), |problem| problem.sentence),
+        RunPhase::Failed if leads_with_problem(report) => describe_problems(report, run),
         RunPhase::Inconclusive
             if verdict.cause != Cause::Signal
                 && let Some(check) = only_open_leak(report) =>
@@ -187,7 +225,6 @@ fn describe_success(report: &Report) -> String {
 }
 
 fn is_leak(evidence: &Evidence) -> bool {
-    evidence.statistic == Some(Statistic::GrowthPerHour)
-        && evidence.metric_name().is_of_monitor()
-        && (evidence.leak.is_some() || failed_checks::exceeded(evidence).is_some())
+    let is_growth = evidence.statistic == Some(Statistic::GrowthPerHour) && evidence.metric_name().is_of_monitor();
+    evidence.leak.is_some() || is_growth && failed_checks::exceeded(evidence).is_some()
 }

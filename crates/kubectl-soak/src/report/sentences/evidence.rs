@@ -3,7 +3,11 @@
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::Serialize;
 
-use soak_api::records::{EvidenceRecord, MonitorRecord, PodContainerRecord, PodRecord};
+use soak_api::{
+    checkpoint::{Frame, WaitGroup, Waits},
+    format,
+    records::{EvidenceRecord, MonitorRecord, PodContainerRecord, PodRecord},
+};
 
 /// Part of the evidence.
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -12,12 +16,24 @@ pub(crate) struct Block {
     pub(crate) text: String,
 }
 
-/// Returns the matched lines, the states of the pods, their logs and their events. Omits empty blocks.
+/// Returns the places at which pods waited, the matched lines, the states of the pods, their logs and their events. Omits empty blocks.
 pub(crate) fn blocks(evidence: Option<&EvidenceRecord>, monitors: &[MonitorRecord]) -> Vec<Block> {
     let mut blocks = Vec::new();
     let mut add = |title: String, lines: Vec<String>| {
         blocks.extend((!lines.is_empty()).then(|| Block { title, text: lines.join("\n") }));
     };
+    for Waits { pod, at, connections, stacks } in monitors.iter().flat_map(|monitor| &monitor.waits) {
+        let at = time(*at);
+        let stacks = stacks.iter().enumerate().flat_map(|(index, group)| {
+            let frames = if index == 0 { &group.stack[..] } else { &[] };
+            [describe_group(group)].into_iter().chain(frames.iter().map(describe_frame))
+        });
+        add(format!("goroutines or threads of pod {pod} at {at}, by function"), stacks.collect());
+        add(
+            format!("sockets of pod {pod} at {at}, by peer and state"),
+            connections.iter().map(describe_group).collect(),
+        );
+    }
     for MonitorRecord { name, lines, .. } in monitors {
         let lines =
             lines.iter().map(|line| format!("{} {}/{}: {}", time(line.at), line.pod, line.container, line.text));
@@ -39,6 +55,14 @@ pub(crate) fn blocks(evidence: Option<&EvidenceRecord>, monitors: &[MonitorRecor
     });
     add("events of the pods".into(), events.collect());
     blocks
+}
+
+fn describe_group(group: &WaitGroup) -> String {
+    format!("{} × {}", format::number(group.count), group.name)
+}
+
+fn describe_frame(Frame { function, file, line }: &Frame) -> String {
+    if file.is_empty() { format!("    {function}") } else { format!("    {function} ({file}:{line})") }
 }
 
 fn describe_pod(PodRecord { name, at, node, state, ready, containers, uid: _ }: &PodRecord) -> Vec<String> {

@@ -5,6 +5,7 @@ use super::{
     log_lines::{self, MAX_QUOTE},
 };
 use crate::report::{
+    analyze::failures,
     document::{FailureGroup, FaultSummary, Report},
     records::RunRecords,
 };
@@ -51,6 +52,12 @@ pub(super) fn describe_group(
     group: &FailureGroup,
     sections: &[&CycleRecord],
 ) -> String {
+    // The message names the fault already.
+    match failures::unrecovered_steps(group, sections).len() {
+        0 => {}
+        1 => return group.message.clone(),
+        times => return format!("{}; this happened in {}", group.message, counted(times as u64, "cycle")),
+    }
     let describe =
         |it: &&CycleRecord| describe_alert(run, &it.alerts, &it.monitors, it.evidence.as_ref(), &group.cause);
     Shared {
@@ -122,9 +129,19 @@ fn describe_alert(
     let end = end.map(|container| format!(" ({})", container.last_state)).unwrap_or_default();
     match alert.alert.as_str() {
         "OOMKilled" if is_health => Some(format!("pod {} ran out of memory", alert.subject)),
+        "Restarted" | "CrashLoop" if is_health && has_failed_liveness_probe(evidence, &alert.subject) => Some(format!(
+            "pod {} was restarted because its liveness probe failed, which must not depend on a database or another service",
+            alert.subject
+        )),
         "Restarted" | "CrashLoop" if is_health => Some(format!("pod {} crashed{end}", alert.subject)),
         _ => None,
     }
+}
+
+/// Returns whether the kubelet has killed a container for its liveness probe. Only the message of its event says so.
+fn has_failed_liveness_probe(evidence: Option<&EvidenceRecord>, pod: &str) -> bool {
+    let mut events = evidence.iter().flat_map(|it| &it.events);
+    events.any(|event| event.pod == pod && event.reason == "Killing" && event.message.contains("failed liveness probe"))
 }
 
 /// Returns the cycles in which a group has occurred, as counts. If a fault makes it at least twice as frequent, compares both kinds of cycles.
@@ -153,7 +170,9 @@ fn describe_cycles(report: &Report, run: &RunRecords, group: &FailureGroup, sect
         let text = format!("{at_least}{with} of {cycles} cycles with {name}, and in {without} of {others} without it");
         (rates[0] > 0.0 && rates[0] >= 2.0 * rates[1]).then_some((rates[0] - rates[1], text))
     };
-    report.faults.iter().filter_map(compare).max_by(|one, other| one.0.total_cmp(&other.0)).map_or_else(
+    let candidates =
+        report.faults.iter().filter(|it| group.injection.as_ref().is_none_or(|name| *name == it.counts.step));
+    candidates.filter_map(compare).max_by(|one, other| one.0.total_cmp(&other.0)).map_or_else(
         || {
             let during = group.injection.as_ref().map(|name| format!(", during the fault {name}")).unwrap_or_default();
             let occurred = if uses_totals { failed } else { sections.len() as u64 };

@@ -8,6 +8,7 @@ use super::{
     drifts, format, load_periods, load_results, shortfalls, verdict,
 };
 use crate::report::{
+    analyze::leaks,
     document::{BaselineReport, ChangeVerdict, MonitorReport, Report, has_succeeded},
     records::RunRecords,
 };
@@ -19,8 +20,9 @@ const MAX_FINDINGS: usize = 5;
 /// Returns what the first sentence doesn't say: further problems, leaks, warnings, changes, other drifts and correlations.
 pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     let problems = cause::problems(report, run).into_iter().map(|problem| problem.sentence);
-    let first = cause::first_sentence(report, run);
-    let mut found: Vec<String> = problems.filter(|sentence| *sentence != first).take(MAX_FINDINGS).collect();
+    let mut found: Vec<String> = problems.skip(cause::leads_with_problem(report).into()).take(MAX_FINDINGS).collect();
+    let unproven = report.checks.iter().flat_map(leaks::residues).filter(|residue| !residue.is_proven);
+    found.extend(unproven.map(|residue| cause::sentence(&residue.message)).take(MAX_FINDINGS));
     // The sentence of a failed check has its own figure for the growth.
     let drifts = find_drifts(report).filter(|(metric, _)| !report.has_failed(*metric, Statistic::GrowthPerHour));
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.is_of_monitor());

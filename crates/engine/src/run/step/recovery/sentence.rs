@@ -5,22 +5,17 @@ use chrono::TimeDelta;
 use super::Outputs;
 use crate::loads::health::Symptom;
 use soak_analysis::load::cause;
-use soak_api::{
-    checkpoint::OutputValue,
-    format,
-    spec::{
-        fault::{ClientBehavior, ConnectionFault},
-        step::InjectStep,
-    },
-    text,
-};
-use soak_plan::run::{LoadRecovery, Trouble};
+use soak_api::{checkpoint::OutputValue, format, spec::step::InjectStep};
+use soak_plan::run::LoadRecovery;
 
-/// Maximum length of the peers in bytes, so that the end of the sentence fits into the message of a step.
-const PEERS_BYTES: usize = 48;
-
-/// Returns the sentence. `outputs` are those of the injection.
-pub(super) fn not_recovered(recovery: &LoadRecovery, outputs: &Outputs, waited: TimeDelta, symptom: &str) -> String {
+/// Returns the sentence. `fault` is the title of the fault, and `outputs` are those of the injection.
+pub(super) fn not_recovered(
+    recovery: &LoadRecovery,
+    fault: &str,
+    outputs: &Outputs,
+    waited: TimeDelta,
+    symptom: &str,
+) -> String {
     let pods = match outputs.get(InjectStep::UNREADY_TARGETS) {
         Some(OutputValue::Integer(0)) => ", while its pods are ready".to_owned(),
         Some(OutputValue::Integer(1)) => ", and 1 pod is not ready".to_owned(),
@@ -32,26 +27,8 @@ pub(super) fn not_recovered(recovery: &LoadRecovery, outputs: &Outputs, waited: 
     } else {
         ""
     };
-    let (load, fault, waited) = (&recovery.load, fault(recovery.trouble, outputs), waited.num_seconds());
+    let (load, waited) = (&recovery.load, waited.num_seconds());
     format!("load {load} doesn't recover from {fault}: after {waited} s, {symptom}{pods}{fix}")
-}
-
-fn fault(trouble: Trouble, outputs: &Outputs) -> String {
-    let peers = match outputs.get(InjectStep::PEERS) {
-        Some(OutputValue::Text(peers)) => text::cut(peers, PEERS_BYTES),
-        _ => "the peers".into(),
-    };
-    match trouble {
-        Trouble::Connections(ConnectionFault::Stall) => format!("a stall of {peers}"),
-        Trouble::Connections(ConnectionFault::Reset) => format!("a reset of the connections to {peers}"),
-        Trouble::Connections(ConnectionFault::Dead) => format!("dead connections to {peers}"),
-        Trouble::OtherNetwork => format!("a bad network to {peers}"),
-        Trouble::Clients(ClientBehavior::Abort) => "clients that abort".into(),
-        Trouble::Clients(ClientBehavior::ConnectAndClose) => "clients that connect and close".into(),
-        Trouble::Clients(ClientBehavior::Burst) => "a burst of requests".into(),
-        Trouble::Clients(ClientBehavior::UnknownPaths) => "requests for unknown paths".into(),
-        Trouble::Other => "the fault".into(),
-    }
 }
 
 /// Says what is still wrong with a load.

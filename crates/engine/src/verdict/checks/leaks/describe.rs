@@ -27,7 +27,7 @@ pub(super) fn first_limit(finding: &Finding<'_>) -> Option<Limit> {
         let limit = it.series.limit?;
         let name = match resource {
             Resource::Memory | Resource::Heap => format!("{resource} limit of {}", format::bytes(limit)),
-            _ => format!("limit of {}", amount(resource, limit)),
+            _ => format!("limit of {}", resource.describe_amount(limit)),
         };
         Some(Limit { hours, name })
     };
@@ -47,8 +47,8 @@ pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: 
     let pod = &inspection.pod;
     let resource = &series.resource;
     let per_request = per_request.map(|it| format!(" ({} per request)", format::value(it, resource.unit().symbol())));
-    let rate = format!("{} per hour{}", amount(resource, trend.per_hour), per_request.unwrap_or_default());
-    let growth = if trend.per_hour > 0.0 && trend.hours > 0.0 { rate } else { noun(resource) };
+    let rate = format!("{} per hour{}", resource.describe_amount(trend.per_hour), per_request.unwrap_or_default());
+    let growth = if trend.per_hour > 0.0 && trend.hours > 0.0 { rate } else { resource.noun() };
     let growth = format!("{growth}{}", describe_site(finding));
     let end = match first_limit(finding) {
         _ if inspection.ran_out_of_memory => {
@@ -69,7 +69,7 @@ pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: 
         Judgment::Undecided => format!("pod {pod} gains {growth}{end}, which can be a leak or a warm-up; {advice}"),
         Judgment::Unmeasured => describe_gap(finding),
         Judgment::TooShort | Judgment::Clean => {
-            format!("no pod has enough samples of its {}; {advice}", noun(resource))
+            format!("no pod has enough samples of its {}; {advice}", resource.noun())
         }
     }
 }
@@ -80,34 +80,25 @@ pub(super) fn describe_gap(Finding { inspection, series, .. }: &Finding<'_>) -> 
     let cause = series.gap.as_ref().map_or("", |gap| &gap.message);
     format!(
         "failed to measure the {} of pod {}: {cause}; to go without, add {resource} to podLeaks.ignore",
-        noun(resource),
+        resource.noun(),
         inspection.pod
     )
 }
 
-pub(super) fn noun(resource: &Resource) -> String {
-    match resource {
-        Resource::Descriptors => "file descriptors".into(),
-        Resource::Gauge(name) => name.clone(),
-        _ => resource.to_string(),
-    }
-}
-
-/// Returns a text such as `12 sockets` or `3 MiB of heap`.
-fn amount(resource: &Resource, value: f64) -> String {
-    let of = if matches!(resource, Resource::Heap | Resource::Memory | Resource::Gauge(_)) { "of " } else { "" };
-    format!("{} {of}{}", format::value(value, resource.unit().symbol()), noun(resource))
-}
-
 fn describe_site(Finding { inspection, series, site, .. }: &Finding<'_>) -> String {
     let Some(site) = site else { return String::new() };
-    let link = match series.resource {
-        Resource::Heap if inspection.runtime == Runtime::Jvm && site.stack.is_empty() => "with objects of the class",
+    describe_place(&series.resource, inspection.runtime == Runtime::Jvm && site.stack.is_empty(), &site.name)
+}
+
+/// Returns the words that follow an amount to name its site.
+pub(super) fn describe_place(resource: &Resource, is_class: bool, site: &str) -> String {
+    let link = match resource {
+        Resource::Heap if is_class => "with objects of the class",
         Resource::Heap | Resource::Goroutines | Resource::Gauge(_) => "in",
         Resource::Descriptors => "on",
         Resource::Sockets => "of the kind",
         Resource::Threads | Resource::Processes => "named",
         Resource::Memory => "in the process",
     };
-    format!(" {link} {}", site.name)
+    format!(" {link} {site}")
 }

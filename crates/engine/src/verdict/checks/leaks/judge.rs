@@ -1,8 +1,9 @@
 //! Decides which resources of which containers leak.
 
+use super::residues::find_ledger;
 use soak_analysis::{Course, Trend, late_rise, trend};
 use soak_api::{
-    checkpoint::{Gap, GapCause, Inspection, Resource, ResourceSeries, Runtime, Site},
+    checkpoint::{Gap, GapCause, Inspection, Residues, Resource, ResourceSeries, Runtime, Site},
     spec::monitor::PodLeaksMonitor,
     unit::Unit,
 };
@@ -16,6 +17,10 @@ const NEAR_HOURS: f64 = 1.0;
 const MIN_COLLECTIONS: u32 = 12;
 /// Smallest growth for which a class of the program is named, in bytes.
 const MIN_CLASS_GROWTH: f64 = 1_024.0;
+/// Number of connections or threads that the pools of a program can gain with faults.
+const MAX_POOLS: f64 = 400.0;
+/// Shortest calm time that shows whether a resource grows without faults, in seconds.
+const MIN_CALM_SECONDS: f64 = 30.0;
 
 /// Result for one resource, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,6 +82,33 @@ impl Finding<'_> {
         (hours.is_finite() && self.trend.per_hour > 0.0).then_some(hours)
     }
 
+    /// Returns whether the resource has grown during faults, but much less between and after them.
+    pub(super) fn grows_only_with_faults(&self, residues: &Residues) -> bool {
+        self.calm_growth_per_hour(residues).is_some_and(|calm| calm < self.trend.per_hour / 2.0)
+    }
+
+    /// Returns whether the growth between and after the faults can be noise.
+    fn is_level_without_faults(&self, residues: &Residues) -> bool {
+        let ledger = find_ledger(residues, &self.inspection.id, &self.series.resource);
+        ledger.is_some_and(|it| it.calm.seconds >= MIN_CALM_SECONDS && it.calm.amount < it.noise)
+    }
+
+    fn calm_growth_per_hour(&self, residues: &Residues) -> Option<f64> {
+        let ledger = find_ledger(residues, &self.inspection.id, &self.series.resource)?;
+        Some(3_600.0 * ledger.calm.per_second(MIN_CALM_SECONDS)?)
+    }
+
+    /// Returns whether a few steps can explain the growth, as when faults fill pools and allocators.
+    fn can_be_steps(&self, monitor: &PodLeaksMonitor) -> bool {
+        let resource = &self.series.resource;
+        let is_young_memory = *resource == Resource::Memory && self.trend.hours < WARM_UP_HOURS;
+        // A search for residues tells such pools from a leak.
+        let fits_pools = monitor.residues.is_some() && resource.unit() != Unit::Bytes && self.trend.rise < MAX_POOLS;
+        let is_unproven =
+            self.judgment == Judgment::Undecided || self.judgment == Judgment::Leak && (is_young_memory || fits_pools);
+        is_unproven && self.trend.course != Course::AtLimit && !self.inspection.ran_out_of_memory
+    }
+
     /// Returns whether this is the warm-up of a container that approaches the level of an older, clean one.
     fn warms_up_like(&self, older: &Self) -> bool {
         older.judgment == Judgment::Clean
@@ -87,11 +119,20 @@ impl Finding<'_> {
 }
 
 /// Returns the findings for all resources that a monitor doesn't ignore, worst first.
-pub(super) fn judge<'a>(inspections: &[&'a Inspection], monitor: &PodLeaksMonitor) -> Vec<Finding<'a>> {
+pub(super) fn judge<'a>(
+    inspections: &[&'a Inspection],
+    monitor: &PodLeaksMonitor,
+    residues: &Residues,
+) -> Vec<Finding<'a>> {
     let mut all: Vec<Finding<'a>> = Vec::new();
     for inspection in inspections {
         let judged = inspection.all_series.iter().filter(|it| !monitor.ignore.contains(&it.resource.to_string()));
         all.extend(judged.filter_map(|series| judge_series(inspection, series, monitor)));
+    }
+    for finding in all.iter_mut().filter(|it| it.can_be_steps(monitor)) {
+        if finding.grows_only_with_faults(residues) || finding.is_level_without_faults(residues) {
+            finding.judgment = Judgment::Clean;
+        }
     }
     let excuse = |finding: &Finding<'a>| {
         let is_growth = finding.judgment >= Judgment::Undecided && finding.trend.course != Course::AtLimit;
@@ -103,10 +144,33 @@ pub(super) fn judge<'a>(inspections: &[&'a Inspection], monitor: &PodLeaksMonito
     findings.sort_by(|one, other| {
         let is_named =
             |it: &Finding<'_>| it.site.is_some_and(|site| !site.is_generic) && it.series.resource != Resource::Memory;
-        let key = |it: &Finding<'a>| (std::cmp::Reverse((it.judgment, is_named(it))), &it.series.resource);
+        let key = |it: &Finding<'a>| {
+            (std::cmp::Reverse((it.judgment, !it.grows_only_with_faults(residues), is_named(it))), &it.series.resource)
+        };
         key(one).cmp(&key(other)).then(other.trend.rise.total_cmp(&one.trend.rise))
     });
     findings
+}
+
+/// Returns the leak that a container had before the first fault, if it has continued. Faults can make its course uneven, or clear it.
+pub(super) fn find_early_leak<'a>(
+    all: &[Finding<'_>],
+    monitor: &PodLeaksMonitor,
+    residues: &'a Residues,
+) -> Option<Finding<'a>> {
+    let has_continued = |early: &Finding<'_>| {
+        let is_same =
+            |it: &&Finding<'_>| it.inspection.id == early.inspection.id && it.series.resource == early.series.resource;
+        let since_then = all.iter().find(is_same).filter(|now| now.trend.hours > early.trend.hours);
+        let overall =
+            since_then.map(|now| (now.trend.level - early.trend.level) / (now.trend.hours - early.trend.hours));
+        overall
+            .into_iter()
+            .chain(early.calm_growth_per_hour(residues))
+            .any(|growth| growth >= early.trend.per_hour / 2.0)
+    };
+    let findings = judge(&[residues.early_leak.as_ref()?], monitor, &Residues::default());
+    findings.into_iter().find(|early| early.judgment == Judgment::Leak && has_continued(early))
 }
 
 /// Returns the finding for a resource, or `None` if it has no samples and needs none.
@@ -172,8 +236,12 @@ fn has_heap(inspection: &Inspection) -> bool {
 /// Returns the smallest growth after the warm-up that is a leak. Pools, compilers and allocators cause smaller ones.
 fn amount(inspection: &Inspection, resource: &Resource) -> f64 {
     let has_whole_heap = inspection.series(&Resource::Heap).is_some_and(|heap| heap.gap.is_none());
+    if *resource == Resource::Memory && has_whole_heap { 24.0 * MEBIBYTE } else { smallest_leak(resource) }
+}
+
+/// Returns the same without knowing the container.
+pub(super) fn smallest_leak(resource: &Resource) -> f64 {
     match resource {
-        Resource::Memory if has_whole_heap => 24.0 * MEBIBYTE,
         Resource::Memory => 8.0 * MEBIBYTE,
         Resource::Processes => 20.0,
         Resource::Threads => 50.0,

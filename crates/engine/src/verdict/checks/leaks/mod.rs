@@ -1,36 +1,89 @@
 //! Check of a `podLeaks` monitor, which needs no thresholds. A leak is a resource that is still in use after a garbage collection, and that
-//! keeps growing after the warm-up.
+//! keeps growing after the warm-up, or that a fault leaves behind each time.
 //!
 //! This folder may use the inspections of monitors and the totals of loads.
 
 mod advice;
+pub(crate) mod calm_end;
 mod describe;
 mod judge;
 mod per_request;
+pub(crate) mod residues;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+};
 
 use chrono::{DateTime, Utc};
 
 use advice::RunTime;
-use describe::{describe, describe_gap, first_limit, noun};
+use describe::{describe, describe_gap, first_limit};
 use judge::{Finding, Judgment, hours};
 use per_request::growth_per_request;
 use soak_api::{
     MetricName, RunState,
     checkpoint::{
-        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, Outcome, Resource,
-        ResourceSeries,
+        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, MonitorStatus, Outcome,
+        ResidueEvidence, Residues, Resource, ResourceSeries,
     },
     format,
-    spec::criteria::Statistic,
+    spec::{criteria::Statistic, monitor::PodLeaksMonitor},
 };
 use soak_plan::{
     Observations, Plan,
     monitor::{MonitorObservation, MonitorPlan, Source},
 };
+
+/// State of a monitor that has stored nothing yet.
+static NOTHING_STORED: LazyLock<MonitorStatus> = LazyLock::new(MonitorStatus::default);
+/// Residues of a run without faults.
+static NO_RESIDUES: LazyLock<Residues> = LazyLock::new(Residues::default);
+
+/// All that a `podLeaks` monitor has measured.
+struct Measured<'a> {
+    name: &'a str,
+    fields: &'a PodLeaksMonitor,
+    inspections: Vec<&'a Inspection>,
+    residues: &'a Residues,
+    observation: Option<&'a MonitorObservation>,
+}
+
+impl<'a> Measured<'a> {
+    /// Returns `None` for a monitor of another kind.
+    fn new(
+        monitor: &'a MonitorPlan,
+        stored: &'a MonitorStatus,
+        observation: Option<&'a MonitorObservation>,
+    ) -> Option<Self> {
+        let Source::PodLeaks(fields) = &monitor.source else { return None };
+        let (inspections, residues) = (merge(&stored.inspections, observation), stored.residues.as_deref());
+        Some(Self { name: &monitor.name, fields, inspections, residues: residues.unwrap_or(&NO_RESIDUES), observation })
+    }
+
+    /// Returns the IDs of the inspections whose containers have run out of memory, if none leaked before the first fault.
+    fn exhausted_by_faults(&self) -> Vec<&'a str> {
+        if self.fields.residues.is_none() || self.residues.early_leak.is_some() {
+            return Vec::new();
+        }
+        self.inspections.iter().filter(|it| it.ran_out_of_memory).map(|it| it.id.as_str()).collect()
+    }
+
+    fn is_steady_leak(&self, finding: &Finding<'_>) -> bool {
+        let is_exhausted = self.exhausted_by_faults().contains(&finding.inspection.id.as_str());
+        finding.judgment == Judgment::Leak && !finding.grows_only_with_faults(self.residues) && !is_exhausted
+    }
+
+    fn findings(&self) -> Vec<Finding<'a>> {
+        judge::judge(&self.inspections, self.fields, self.residues)
+    }
+
+    fn skipped_pods(&self) -> usize {
+        self.observation.map_or(0, |it| it.inspections.skipped_pods)
+    }
+}
 
 /// Returns the results of all `podLeaks` monitors.
 pub(super) fn evaluate(
@@ -42,36 +95,51 @@ pub(super) fn evaluate(
     let started_at = status.started_at.unwrap_or(now);
     let first_cycle_at = status.alerts.as_ref().and_then(|it| it.first_cycle_at).unwrap_or(started_at);
     let run = RunTime { started_at, first_cycle_at, now };
-    let evaluate = |monitor: &MonitorPlan| {
-        let observation = observations.monitors.get(&monitor.name);
-        conclude(monitor, &merge(stored(monitor, status), observation), observation, &status.loads, &run)
-    };
-    plan.monitors.iter().filter(|monitor| monitor.finds_leaks()).map(evaluate).collect()
+    let all = plan
+        .monitors
+        .iter()
+        .filter_map(|it| Measured::new(it, stored(it, status), observations.monitors.get(&it.name)));
+    all.map(|measured| conclude(&measured, &status.loads, &run)).collect()
 }
 
 /// Describes a measurement without which the check of a monitor can't succeed, and that time won't make possible.
 pub(crate) fn find_obstacle(monitor: &MonitorPlan, observation: &MonitorObservation) -> Option<String> {
     let is_impossible =
         |series: &ResourceSeries| series.gap.as_ref().is_some_and(|gap| gap.cause == GapCause::Impossible);
-    let mut inspections = merge(&[], Some(observation));
-    inspections.retain(|inspection| inspection.all_series.iter().any(is_impossible));
-    let findings = judge(&inspections, monitor);
+    let mut measured = Measured::new(monitor, &NOTHING_STORED, Some(observation))?;
+    measured.inspections.retain(|inspection| inspection.all_series.iter().any(is_impossible));
+    let findings = measured.findings();
     findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.series)).map(describe_gap)
+}
+
+/// Returns the inspection with the worst leak before the first fault.
+fn find_leaking(
+    fields: &PodLeaksMonitor,
+    stored: &MonitorStatus,
+    observation: &MonitorObservation,
+) -> Option<Inspection> {
+    let findings = judge::judge(&merge(&stored.inspections, Some(observation)), fields, &NO_RESIDUES);
+    findings.first().filter(|worst| worst.judgment == Judgment::Leak).map(|worst| worst.inspection.clone())
 }
 
 /// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and other bad ones.
 pub(crate) fn select(
     monitor: &MonitorPlan,
-    stored: &[Inspection],
+    stored: &MonitorStatus,
     observation: Option<&MonitorObservation>,
     count: usize,
 ) -> Vec<Inspection> {
-    let inspections = merge(stored, observation);
-    let findings = judge(&inspections, monitor);
-    let longest = inspections.iter().copied().max_by(|one, other| hours(one).total_cmp(&hours(other)));
+    let Some(measured) = Measured::new(monitor, stored, observation) else { return Vec::new() };
+    let (inspections, findings) = (measured.inspections.iter().copied(), measured.findings());
+    let residues = residues::find(measured.residues, measured.fields, &measured.exhausted_by_faults());
+    let residue = residues.first().filter(|found| found.evidence.is_proven);
+    let with_residue = residue.and_then(|found| inspections.clone().find(|it| it.id == found.ledger.inspection));
+    let longest = inspections.max_by(|one, other| hours(one).total_cmp(&hours(other)));
+    let steady = findings.first().filter(|worst| measured.is_steady_leak(worst));
     let mut by_findings = findings.iter().map(|it| it.inspection);
+    let worst = steady.map(|it| it.inspection).into_iter().chain(with_residue).chain(by_findings.next());
     let mut seen = BTreeSet::new();
-    let all = by_findings.next().into_iter().chain(longest).chain(by_findings);
+    let all = worst.chain(longest).chain(by_findings);
     all.filter(|inspection| seen.insert(&inspection.id)).take(count).cloned().collect()
 }
 
@@ -84,12 +152,8 @@ pub fn inspections(
     select(monitor, stored(monitor, status), observation, 3)
 }
 
-fn stored<'a>(monitor: &MonitorPlan, status: &'a RunState) -> &'a [Inspection] {
-    status.monitors().iter().find(|it| it.name == monitor.name).map_or(&[], |it| &it.inspections)
-}
-
-fn judge<'a>(inspections: &[&'a Inspection], monitor: &MonitorPlan) -> Vec<Finding<'a>> {
-    if let Source::PodLeaks(fields) = &monitor.source { judge::judge(inspections, fields) } else { Vec::new() }
+fn stored<'a>(monitor: &MonitorPlan, status: &'a RunState) -> &'a MonitorStatus {
+    status.monitors().iter().find(|it| it.name == monitor.name).unwrap_or(&NOTHING_STORED)
 }
 
 /// Returns the latest state of each inspection. After a restart of the operator, the observed one is behind until its log is read.
@@ -107,48 +171,107 @@ fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservatio
     inspections.into_values().collect()
 }
 
-fn conclude(
-    monitor: &MonitorPlan,
-    inspections: &[&Inspection],
-    observation: Option<&MonitorObservation>,
+/// Returns the result of the check. A leak that grows without faults leads, because it has begun first.
+fn conclude(measured: &Measured<'_>, loads: &[LoadStatus], run: &RunTime) -> CheckResult {
+    let mut findings = measured.findings();
+    if findings.first().is_none_or(|worst| worst.judgment < Judgment::Leak)
+        && let Some(early) = judge::find_early_leak(&findings, measured.fields, measured.residues)
+    {
+        findings.retain(|it| it.inspection.id != early.inspection.id || it.series.resource != early.series.resource);
+        findings.insert(0, early);
+    }
+    let found = residues::find(measured.residues, measured.fields, &measured.exhausted_by_faults());
+    let residues: Vec<ResidueEvidence> = found.into_iter().map(|found| found.evidence).collect();
+    let worst = find_worst(&findings);
+    let is_steady = worst.is_some_and(|worst| measured.is_steady_leak(worst));
+    let (outcome, message, mut evidence) = match (residues.first(), worst) {
+        (Some(residue), _) if residue.is_proven && !is_steady => conclude_residue(measured, residue),
+        (_, Some(worst)) => conclude_growth(measured, worst, &findings, loads, run),
+        (_, None) => conclude_clean(measured, &findings, &residues),
+    };
+    let leak = evidence.leak.get_or_insert_default();
+    leak.residues = residues;
+    if measured.fields.residues.is_some() {
+        leak.judged_faults = measured.residues.judged.iter().cloned().collect();
+    }
+    CheckResult { status: CheckStatus { name: format!("{}/leaks", measured.name), outcome, message }, evidence }
+}
+
+fn conclude_residue(measured: &Measured<'_>, residue: &ResidueEvidence) -> (Outcome, String, Evidence) {
+    let leak = LeakEvidence {
+        resource: Some(residue.resource.clone()),
+        site: residue.site.clone(),
+        is_residue: true,
+        ..LeakEvidence::default()
+    };
+    let evidence = Evidence {
+        metric: MetricName::resource(measured.name, &residue.resource.to_string()).to_string(),
+        unit: if residue.counts_objects { "" } else { residue.resource.unit().symbol() }.into(),
+        subject: Some(residue.pod.clone()),
+        value: Some(residue.amount),
+        samples: residue.times.into(),
+        leak: Some(Box::new(leak)),
+        ..Evidence::default()
+    };
+    (Outcome::Failed, residue.message.clone(), evidence)
+}
+
+fn conclude_clean(
+    measured: &Measured<'_>,
+    findings: &[Finding<'_>],
+    unproven: &[ResidueEvidence],
+) -> (Outcome, String, Evidence) {
+    let evidence = Evidence {
+        metric: MetricName::monitor(measured.name).to_string(),
+        samples: findings.iter().map(samples).max().unwrap_or(0),
+        ..Evidence::default()
+    };
+    if findings.is_empty() {
+        let error = measured.observation.and_then(|it| it.error.as_ref());
+        let cause = error.map_or("check the selector and the container", |it| &it.1);
+        return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
+    }
+    let success = describe_success(&measured.inspections, findings, measured.skipped_pods());
+    let judged = measured.residues.judged.len();
+    let (outcome, message) = match (&measured.fields.residues, unproven.first()) {
+        (Some(_), _) if judged == 0 => (
+            Outcome::Inconclusive,
+            format!(
+                "no fault was measured three times in one pod, which podLeaks.residues needs, so add cycles; {success}"
+            ),
+        ),
+        (_, Some(residue)) => (Outcome::Succeeded, format!("{success}; {}", residue.message)),
+        (Some(_), None) => {
+            let faults = if judged == 1 { "1 fault leaves".into() } else { format!("{judged} faults leave") };
+            (Outcome::Succeeded, format!("{success}; {faults} nothing behind"))
+        }
+        (None, None) => (Outcome::Succeeded, success),
+    };
+    (outcome, message, evidence)
+}
+
+fn conclude_growth(
+    measured: &Measured<'_>,
+    worst: &Finding<'_>,
+    findings: &[Finding<'_>],
     loads: &[LoadStatus],
     run: &RunTime,
-) -> CheckResult {
-    let findings = judge(inspections, monitor);
-    let skipped = observation.map_or(0, |it| it.inspections.skipped_pods);
-    let result = |outcome, message, evidence| CheckResult {
-        status: CheckStatus { name: format!("{}/leaks", monitor.name), outcome, message },
-        evidence,
-    };
-    let Some(worst) = find_worst(&findings) else {
-        let evidence = Evidence {
-            metric: MetricName::monitor(&monitor.name).to_string(),
-            leak: Some(Box::default()),
-            samples: findings.iter().map(samples).max().unwrap_or(0),
-            ..Evidence::default()
-        };
-        if findings.is_empty() {
-            let cause =
-                observation.and_then(|it| it.error.as_ref()).map_or("check the selector and the container", |it| &it.1);
-            return result(Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
-        }
-        return result(Outcome::Succeeded, describe_success(inspections, &findings, skipped), evidence);
-    };
+) -> (Outcome, String, Evidence) {
     let mut leak = LeakEvidence { resource: Some(worst.series.resource.clone()), ..LeakEvidence::default() };
     let has_growth = worst.judgment >= Judgment::Undecided;
     if has_growth {
         leak.site = worst.site.map(|site| site.name.clone());
         leak.hours_to_limit = first_limit(worst).map(|limit| limit.hours);
     }
-    if worst.judgment == Judgment::Leak && skipped == 0 {
-        leak.per_request = growth_per_request(worst, &findings, loads);
+    if worst.judgment == Judgment::Leak && measured.skipped_pods() == 0 {
+        leak.per_request = growth_per_request(worst, findings, loads);
     }
     if matches!(worst.judgment, Judgment::Undecided | Judgment::TooShort) {
-        leak.hours_to_decide = advice::hours_to_decide(worst, &findings);
+        leak.hours_to_decide = advice::hours_to_decide(worst, findings);
     }
     let message = describe(worst, leak.per_request, &advice::advise(worst, leak.hours_to_decide, run));
     let evidence = Evidence {
-        metric: MetricName::resource(&monitor.name, &worst.series.resource.to_string()).to_string(),
+        metric: MetricName::resource(measured.name, &worst.series.resource.to_string()).to_string(),
         statistic: Some(Statistic::GrowthPerHour),
         unit: worst.series.resource.unit().symbol().into(),
         subject: Some(worst.inspection.pod.clone()),
@@ -158,7 +281,7 @@ fn conclude(
         ..Evidence::default()
     };
     let outcome = if worst.judgment == Judgment::Leak { Outcome::Failed } else { Outcome::Inconclusive };
-    result(outcome, message, evidence)
+    (outcome, message, evidence)
 }
 
 /// Returns the finding that prevents a success. A young container does so only if no other one has enough samples of the resource.
@@ -180,7 +303,7 @@ fn samples(finding: &Finding<'_>) -> u64 {
 fn describe_success(inspections: &[&Inspection], findings: &[Finding<'_>], skipped: usize) -> String {
     let clean = findings.iter().filter(|it| it.judgment == Judgment::Clean);
     let resources: BTreeSet<&Resource> = clean.map(|it| &it.series.resource).collect();
-    let names: Vec<String> = resources.into_iter().map(noun).collect();
+    let names: Vec<String> = resources.into_iter().map(Resource::noun).collect();
     let longest = inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
     let mut parts = vec![format!("no leak of {} within {}", names.join(", "), format::forecast(longest))];
     let gaps = inspections
@@ -190,7 +313,7 @@ fn describe_success(inspections: &[&Inspection], findings: &[Finding<'_>], skipp
     let mut gaps: Vec<_> = gaps.collect::<BTreeMap<_, _>>().into_iter().collect();
     gaps.dedup_by_key(|(_, gap)| &gap.message);
     parts.extend(
-        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", noun(resource), gap.message)),
+        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", resource.noun(), gap.message)),
     );
     parts.extend((skipped > 0).then(|| format!("{skipped} more pods were not inspected")));
     parts.join("; ")

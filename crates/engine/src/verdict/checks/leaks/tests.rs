@@ -52,7 +52,9 @@ fn conclude_after(minutes: f64, fields: &Value, inspections: &[Inspection]) -> C
     let started_at = DateTime::UNIX_EPOCH - chrono::TimeDelta::seconds(20);
     let now = DateTime::UNIX_EPOCH + std::time::Duration::from_secs_f64(minutes * 60.0);
     let run = RunTime { started_at, first_cycle_at: DateTime::UNIX_EPOCH, now };
-    conclude(&monitor(fields), &inspections.iter().collect::<Vec<_>>(), None, &[load()], &run).status
+    let (monitor, stored) =
+        (monitor(fields), MonitorStatus { inspections: inspections.to_vec(), ..MonitorStatus::default() });
+    conclude(&Measured::new(&monitor, &stored, None).unwrap(), &[load()], &run).status
 }
 
 #[track_caller]
@@ -193,12 +195,13 @@ fn missing_samples_prevent_success_unless_they_are_ignored() {
 #[test]
 fn leak_of_deleted_pod_stays_in_status() {
     let monitor = monitor(&json!({}));
-    let mut stored = vec![inspection("leaking", Runtime::Other, vec![memory(5, 12.0, Some(256.0))])];
+    let inspections = vec![inspection("leaking", Runtime::Other, vec![memory(5, 12.0, Some(256.0))])];
+    let mut stored = MonitorStatus { inspections, ..MonitorStatus::default() };
     for number in 0..50 {
         let mut observation = MonitorObservation::new(&monitor, chrono::DateTime::UNIX_EPOCH);
         let healthy = inspection(&number.to_string(), Runtime::Other, vec![memory(3 + number, 0.0, None)]);
         observation.inspections.latest = vec![healthy.into()];
-        stored = select(&monitor, &stored, Some(&observation), 2);
+        stored.inspections = select(&monitor, &stored, Some(&observation), 2);
     }
-    assert_eq!(stored.iter().map(|inspection| &*inspection.pod).collect::<Vec<_>>(), ["leaking", "49"]);
+    assert_eq!(stored.inspections.iter().map(|inspection| &*inspection.pod).collect::<Vec<_>>(), ["leaking", "49"]);
 }

@@ -5,12 +5,18 @@ use std::{collections::BTreeMap, fs::File, io, net::SocketAddr, os::unix::fs::Fi
 use soak_pprof::Frame;
 
 use super::{
-    super::{descriptors, http, protocol::Config, tracker::Snapshot},
+    super::{
+        descriptors, http,
+        protocol::{Collections, Config},
+        tracker::Snapshot,
+    },
     Heap, site_name,
 };
 use crate::{ephemeral::target::Process, sockets};
 
 const GOROUTINES: &str = "/debug/pprof/goroutine";
+const HEAP: &str = "/debug/pprof/heap";
+const HEAP_AFTER_COLLECTION: &str = "/debug/pprof/heap?gc=1";
 /// Maximum number of ports that are tried.
 const MAX_PORTS: usize = 16;
 /// Maximum number of requests to a port that doesn't respond. The program may be paused, or the port may have another protocol.
@@ -26,6 +32,8 @@ pub(super) struct Pprof {
     server: Option<SocketAddr>,
     /// Number of requests that each other server may still get.
     remaining_requests: BTreeMap<SocketAddr, u32>,
+    /// Whether the exact size of the heap is not available.
+    lacks_total: bool,
 }
 
 impl Pprof {
@@ -64,9 +72,28 @@ impl Pprof {
     }
 
     /// Returns the heap after the latest collection. A program collects at least every two minutes by itself.
-    pub(super) async fn heap<'a>(&self, collect: bool, ignore: &'a [String]) -> io::Result<Heap<'a>> {
-        let profile = self.get(if collect { "/debug/pprof/heap?gc=1" } else { "/debug/pprof/heap" }).await?;
-        Ok(Heap { snapshot: parse(profile, "inuse_space", ignore)?, limit: None })
+    pub(super) async fn heap<'a>(&mut self, config: &'a Config) -> io::Result<Heap<'a>> {
+        let may_collect = config.collections == Collections::Allowed;
+        // The profile has one sample for each 512 KB, which is too coarse for a residue. Ignored sites can't be subtracted exactly.
+        let mut exact = None;
+        if may_collect && config.searches_residues && config.ignore.is_empty() && !self.lacks_total {
+            exact = self.collect_with_total().await?;
+        }
+        let profile = self.get(if may_collect && exact.is_none() { HEAP_AFTER_COLLECTION } else { HEAP }).await?;
+        let mut snapshot = parse(profile, "inuse_space", &config.ignore)?;
+        snapshot.total = exact.unwrap_or(snapshot.total);
+        Ok(Heap { snapshot, limit: None })
+    }
+
+    /// Forces a collection, and returns the exact size of the heap from the profile as text. That can be too large, or not be from Go.
+    async fn collect_with_total(&mut self) -> io::Result<Option<f64>> {
+        let total = match self.get(&format!("{HEAP_AFTER_COLLECTION}&debug=1")).await {
+            Ok(text) => parse_total(&soak_api::limits::text(text)),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+            Err(error) => return Err(error),
+        };
+        self.lacks_total = total.is_none();
+        Ok(total)
     }
 
     async fn get(&self, path: &str) -> io::Result<Vec<u8>> {
@@ -87,6 +114,10 @@ fn parse<'a>(profile: Vec<u8>, sample_type: &str, ignore: &'a [String]) -> io::R
     };
     soak_pprof::read(profile, sample_type, add).map_err(io::Error::other)?;
     Ok(snapshot)
+}
+
+fn parse_total(profile: &str) -> Option<f64> {
+    profile.lines().rev().find_map(|line| line.strip_prefix("# HeapAlloc = ")?.parse().ok())
 }
 
 fn is_standard(frame: &Frame<'_>) -> bool {

@@ -13,6 +13,7 @@ use super::{
     super::{http::TIMEOUT, tracker::Snapshot},
     Heap, Obstacle,
     signal::Opener,
+    thread_dump,
 };
 use crate::ephemeral::target::Process;
 
@@ -29,6 +30,8 @@ const GENERIC: [&str; 8] =
 pub(super) struct Attach {
     pub(super) opener: Opener,
     limit: Option<f64>,
+    /// Whether the JVM has responded, so that the inspector may use its socket.
+    is_attached: bool,
 }
 
 /// File that asks the JVM to open its socket. Without it, the signal only prints the stacks of the threads. Dropping this value removes it.
@@ -53,7 +56,7 @@ impl Drop for Trigger<'_> {
 
 impl Attach {
     pub(super) const fn new() -> Self {
-        Self { opener: Opener::new(Signal::QUIT, "SIGQUIT", NO_SOCKET), limit: None }
+        Self { opener: Opener::new(Signal::QUIT, "SIGQUIT", NO_SOCKET), limit: None, is_attached: false }
     }
 
     /// Lets the JVM open its socket, unless it has one.
@@ -85,8 +88,17 @@ impl Attach {
                 self.limit = flag.rsplit_once('=').and_then(|(_, bytes)| bytes.trim().parse().ok());
             }
             let histogram = request(process, "inspectheap", "-live")?;
+            self.is_attached = true;
             Ok(Heap { snapshot: parse(histogram, ignore)?, limit: self.limit })
         })
+    }
+
+    /// Returns the stacks of the threads, or `None` if the JVM doesn't give them.
+    pub(super) fn threads(&self, process: &Process) -> Option<Snapshot<'static>> {
+        if !self.is_attached {
+            return None;
+        }
+        process.user.run(|| thread_dump::parse(request(process, "threaddump", "")?)).ok()
     }
 }
 
@@ -116,18 +128,24 @@ fn parse(histogram: impl BufRead, ignore: &[String]) -> io::Result<Snapshot<'_>>
     for line in histogram.split(b'\n') {
         let line = soak_api::limits::text(line?);
         let mut words = line.split_ascii_whitespace();
-        match (words.next(), words.nth(1).and_then(|bytes| bytes.parse::<u64>().ok()), words.next()) {
+        let first = words.next();
+        let [objects, bytes] = [words.next(), words.next()].map(|word| word?.parse::<u64>().ok());
+        match (first, objects.zip(bytes), words.next()) {
             (Some("Total"), Some(_), None) => return Ok(snapshot),
             // The collector covers gaps with fillers.
-            (Some(_), Some(bytes), Some(class)) if !class.contains("jdk.internal.vm.Filler") => {
-                let is_generic = class.starts_with('[') || GENERIC.iter().any(|prefix| class.starts_with(prefix));
+            (Some(_), Some((objects, bytes)), Some(class)) if !class.contains("jdk.internal.vm.Filler") => {
                 #[expect(clippy::cast_precision_loss, reason = "sizes are far below 2^53")]
-                snapshot.add(&source_name(class), is_generic, bytes as f64);
+                snapshot.add_class(&source_name(class), is_generic(class), bytes as f64, objects as f64);
             }
             _ => {}
         }
     }
     Err(io::Error::other(format!("the histogram of classes is malformed, or has more than {} MiB", MAX_BYTES >> 20)))
+}
+
+/// Returns whether a class, or a method with its class, is one that every program uses.
+pub(super) fn is_generic(name: &str) -> bool {
+    name.starts_with('[') || GENERIC.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns the name of a class as Java writes it, such as `byte[]` for `[B`.

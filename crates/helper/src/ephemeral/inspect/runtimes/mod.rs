@@ -7,6 +7,7 @@ mod jvm;
 mod node;
 mod recognition;
 mod signal;
+mod thread_dump;
 mod v8;
 
 use std::{
@@ -23,7 +24,7 @@ use super::{
 };
 use crate::ephemeral::target::Process;
 use recognition::{is_launcher, recognize};
-use soak_api::checkpoint::{GapCause, Resource, Runtime};
+use soak_api::checkpoint::{GapCause, Resource, Runtime, WaitGroup};
 
 /// Age until which a process may still install its signal handlers, start its own profiler, or become another program.
 const START_TIME: Duration = Duration::from_secs(10);
@@ -79,7 +80,7 @@ impl Client {
 
     async fn heap<'a>(&mut self, process: &Process, config: &'a Config) -> io::Result<Heap<'a>> {
         match self {
-            Self::Pprof(pprof) => pprof.heap(config.collections == Collections::Allowed, &config.ignore).await,
+            Self::Pprof(pprof) => pprof.heap(config).await,
             Self::Jvm(attach) => attach.heap(process, &config.ignore),
             Self::Node(debugger) => debugger.heap(&config.ignore).await,
         }
@@ -178,6 +179,12 @@ impl Program {
             });
         }
         if self.runtime == Runtime::Go { elapsed / CONCURRENCY_OF_GO } else { elapsed }
+    }
+
+    /// Returns the largest groups of the threads of a JVM whose heap the inspector measures.
+    pub(super) fn thread_stacks(&self, processes: &[Process]) -> Option<Vec<WaitGroup>> {
+        let Some(Client::Jvm(attach)) = &self.client else { return None };
+        Some(attach.threads(self.process(processes)?)?.largest_groups())
     }
 
     /// Lets the program exit when it wants to. Node.js waits for its debugger to disconnect. Never returns.

@@ -2,7 +2,7 @@
 
 use super::svg::{Scale, Svg};
 use crate::report::{
-    analyze::series::CycleSeries,
+    analyze::{fault_periods::FaultPeriod, series::CycleSeries},
     document::{DriftDirection, MetricReport},
     sentences::format,
 };
@@ -156,8 +156,26 @@ fn draw_limits(svg: &mut Svg, y: &Scale, limits: &[Limit], lines: &[(f64, f64)],
 }
 
 /// Draws the mean and the range of the samples in each interval. Returns an empty string without samples.
-#[expect(clippy::cast_precision_loss, reason = "milliseconds since 1970 are below 2^53")]
 pub(crate) fn draw_samples(name: &str, buckets: &[BucketRecord], unit: &str, limits: &[Limit]) -> String {
+    draw_samples_and_faults(name, buckets, unit, limits, &[])
+}
+
+/// Fault in a plot of samples.
+pub(crate) struct FaultMark {
+    pub(crate) period: FaultPeriod,
+    /// Whether the plot is about this fault.
+    pub(crate) is_suspect: bool,
+}
+
+/// Does the same as [`draw_samples`], with the faults behind the samples.
+#[expect(clippy::cast_precision_loss, reason = "milliseconds since 1970 are below 2^53")]
+pub(crate) fn draw_samples_and_faults(
+    name: &str,
+    buckets: &[BucketRecord],
+    unit: &str,
+    limits: &[Limit],
+    faults: &[FaultMark],
+) -> String {
     let buckets = &buckets[..buckets.len().min(MAX_POINTS)];
     let (Some(first), Some(last)) = (buckets.first(), buckets.last()) else { return String::new() };
     let seconds = |millis: i64| millis.saturating_sub(first.start) as f64 / 1e3;
@@ -172,6 +190,13 @@ pub(crate) fn draw_samples(name: &str, buckets: &[BucketRecord], unit: &str, lim
     draw_grid(&mut svg, &y, unit);
     for tick in x.time_ticks(5) {
         svg.text("tick", (x.at(tick).min(PLOT_X.1 - 12.0), PLOT_SIZE.1 - 8.0), &format::duration(tick));
+    }
+    for FaultMark { period, is_suspect } in faults.iter().take(MAX_POINTS) {
+        let [from, to] = [period.from, period.to].map(|time| seconds(time.timestamp_millis()));
+        if to >= 0.0 && from <= seconds(last.start) {
+            let (class, top) = if *is_suspect { ("fault suspect", PLOT_Y.1) } else { ("fault", PLOT_Y.0 - 4.0) };
+            svg.rect(class, (x.at(from), top), ((x.at(to) - x.at(from)).max(2.0), PLOT_Y.0 - top), &period.name);
+        }
     }
     for bucket in buckets {
         let at = x.at(seconds(bucket.start));

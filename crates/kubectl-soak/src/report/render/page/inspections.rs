@@ -11,7 +11,7 @@ use crate::report::{
 };
 use soak_api::{
     MetricName,
-    checkpoint::Frame,
+    checkpoint::{Frame, Outcome},
     records::{ProfileRecord, SiteRecord},
 };
 
@@ -21,16 +21,19 @@ pub(super) fn describe(report: &Report, run: &RunRecords) -> Vec<Value> {
         let profile = |profile: &ProfileRecord| {
             let (unit, name) = (profile.resource.unit().symbol(), profile.resource.to_string());
             let buckets = &profile.series.buckets;
-            let mut checks = report.checks.iter().map(|check| &check.evidence).filter(|it| it.value.is_some());
+            let mut checks = report.checks.iter().filter(|it| it.evidence.value.is_some() && inspected.number == 1);
             let metric = MetricName::resource(inspected.monitor, &name).to_string();
-            let leak = checks.find_map(|it| it.leak.as_ref().filter(|_| it.metric == metric && inspected.number == 1));
+            let check = checks.find(|it| it.evidence.metric == metric && it.evidence.leak.is_some());
+            let leak = check.and_then(|check| check.evidence.leak.as_ref());
+            // The chart of a failed check stands next to its sentence.
+            let has_plot = buckets.len() > 1 && check.is_none_or(|check| check.status.outcome != Outcome::Failed);
             let named = leak.and_then(|leak| leak.site.as_ref());
             let is_named = |site: &SiteRecord| named == Some(&site.name);
             let sites = profile.sites.iter().find(|site| is_named(site)).into_iter();
             let sites = sites.chain(profiles::grown_sites(profile).filter(|site| !is_named(site)));
             let sites = sites.map(|site| describe_site(site, is_named(site), unit));
             context! {
-                plot => Value::from_safe_string(if buckets.len() > 1 { plots::draw_samples(&name, buckets, unit, &[]) } else { String::new() }),
+                plot => Value::from_safe_string(if has_plot { plots::draw_samples(&name, buckets, unit, &[]) } else { String::new() }),
                 change => (!buckets.is_empty()).then(|| describe_change(profile.first, profile.last, unit)),
                 limit => profile.limit.map(|limit| format::value(limit, unit)),
                 is_suspect => leak.is_some(),

@@ -6,20 +6,25 @@ use std::collections::BTreeMap;
 use minijinja::{Value, context};
 
 use crate::report::{
-    analyze::{monitors, series::CycleSeries, whole_run},
+    analyze::{
+        fault_periods::{self, FaultPeriod},
+        leaks, monitors,
+        series::CycleSeries,
+        whole_run,
+    },
     document::{DriftDirection, MetricReport, MonitorReport, Report},
     records::RunRecords,
     render::charts::{
         bars,
-        plots::{self, Limit},
+        plots::{self, FaultMark, Limit},
     },
     sentences::{drifts, format},
 };
 use soak_api::{
     MetricName, RequestFigure,
-    checkpoint::{CheckResult, Outcome},
+    checkpoint::{CheckResult, Outcome, ResidueEvidence, Resource},
     records::{MonitorRecord, SeriesRecord},
-    spec::criteria::Statistic,
+    spec::{criteria::Statistic, step::InjectStep},
 };
 
 /// Maximum number of plots of each kind in the details. The tables and `summary.json` describe all series.
@@ -86,9 +91,12 @@ impl<'a> Plots<'a> {
     /// Returns the caption and the chart of a failed check, with its thresholds.
     pub(super) fn draw_check(&self, check: &CheckResult) -> (String, String) {
         let (evidence, name) = (&check.evidence, &check.status.name);
-        // The resources of the pod follow with their sites.
-        if evidence.leak.is_some() {
-            return Default::default();
+        if let Some(residue) = leaks::leading_residue(check) {
+            return self.draw_residue(check, residue);
+        }
+        if let Some(leak) = &evidence.leak {
+            let subject = evidence.subject.as_ref().zip(leak.resource.as_ref());
+            return subject.map(|(pod, resource)| self.draw_resource(check, pod, resource, None)).unwrap_or_default();
         }
         let charts = [Self::draw_load, Self::draw_samples];
         // These charts show all samples, so their threshold would be wrong for a part of the time.
@@ -102,6 +110,39 @@ impl<'a> Plots<'a> {
                     evidence.value.map(|value| bars::draw_values(name, &[(name, value)], &thresholds, &evidence.unit));
                 (evidence.quantity(), chart.unwrap_or_default())
             })
+    }
+
+    /// Returns the caption and the chart of a residue. A few small objects don't show in the course of a heap.
+    pub(super) fn draw_residue(&self, check: &CheckResult, residue: &ResidueEvidence) -> (String, String) {
+        if !residue.counts_objects {
+            return self.draw_resource(check, &residue.pod, &residue.resource, Some(&residue.step));
+        }
+        let title = "Objects of one class that each fault usually leaves";
+        let values = self.report.metrics.iter().filter_map(|metric| match MetricName::parse(&metric.name) {
+            MetricName::Output { step, output: InjectStep::LEFT_OBJECTS } => Some((step, metric.p50.value)),
+            _ => None,
+        });
+        (title.to_owned(), bars::draw_values(title, &values.take(MAX_PLOTS).collect::<Vec<_>>(), &[], ""))
+    }
+
+    /// Draws a resource of a pod with all faults. `suspect` is the step of one that stands out.
+    fn draw_resource(
+        &self,
+        check: &CheckResult,
+        pod: &str,
+        resource: &Resource,
+        suspect: Option<&str>,
+    ) -> (String, String) {
+        let Some(profile) = leaks::find_profile(self.run, check, pod, resource) else { return Default::default() };
+        let mark = |period: FaultPeriod| FaultMark { is_suspect: suspect == Some(&period.step), period };
+        let faults: Vec<FaultMark> = self.run.sections().flat_map(fault_periods::faults).map(mark).collect();
+        let marked = match suspect {
+            Some(step) => format!(", with {step} as bands"),
+            None if faults.is_empty() => String::new(),
+            None => ", with the faults below".to_owned(),
+        };
+        let (name, unit) = (format!("{} of pod {pod}", resource.noun()), resource.unit().symbol());
+        (format!("{name}{marked}"), plots::draw_samples_and_faults(&name, &profile.series.buckets, unit, &[], &faults))
     }
 
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]

@@ -39,6 +39,9 @@ pub(super) fn describe(report: &Report, run: &RunRecords, plots: &Plots<'_>, nam
                 );
                 (own, plots.draw_check(check), section, at)
             }
+            Subject::Residue(check, residue) => {
+                (context! { check => &check.status.name }, plots.draw_residue(check, residue), None, None)
+            }
             Subject::Group(group, sections) => {
                 let latest = sections.last().copied();
                 (
@@ -50,7 +53,7 @@ pub(super) fn describe(report: &Report, run: &RunRecords, plots: &Plots<'_>, nam
             }
             Subject::Unstored(_) => (context! {}, Default::default(), None, None),
         };
-        let summary = run.summary.as_ref().filter(|_| matches!(subject, Subject::Check(_)));
+        let summary = run.summary.as_ref().filter(|_| matches!(subject, Subject::Check(_) | Subject::Residue(..)));
         let (source, blocks) = match (section.filter(|it| it.evidence.is_some() || summary.is_none()), summary) {
             (Some(section), _) => (
                 format!("in {}", section_title(section)),
@@ -63,7 +66,7 @@ pub(super) fn describe(report: &Report, run: &RunRecords, plots: &Plots<'_>, nam
         };
         let period = match &subject {
             Subject::Check(check) => check.evidence.periods.first().map(|it| [it.from, it.until]),
-            Subject::Group(..) | Subject::Unstored(_) => None,
+            Subject::Residue(..) | Subject::Group(..) | Subject::Unstored(_) => None,
         };
         let period = period.or_else(|| section.and_then(|it| Some([it.started_at, it.finished_at?])));
         let is_shown = !blocks.is_empty() && shown.len() < MAX_EVIDENCE && shown.insert(source.clone());

@@ -15,7 +15,7 @@ use crate::report::{
 };
 use soak_api::{
     MetricName,
-    checkpoint::{Outcome, SectionKind},
+    checkpoint::{Outcome, SectionKind, StepState},
     records::{AlertRecord, BucketRecord, CycleRecord, Figures, LoadRecord, MonitorRecord, Period, PointRecord},
     spec::criteria::Statistic,
     text,
@@ -120,12 +120,24 @@ impl Origin {
 
     fn lanes(self, report: &Report, run: &RunRecords, names: &[&str]) -> Vec<Lane> {
         let [mut cycles, mut phases, mut faults, mut alerts, mut pods] = [const { Vec::new() }; 5];
+        let has_failed_check = report.checks.iter().any(|check| check.status.outcome == Outcome::Failed);
         for section in run.sections() {
             let reason = section.failure.as_ref().map(|it| format!(": {}", it.message)).unwrap_or_default();
-            let description = format!("{} {}{reason}", section_title(section), section.outcome.as_str().to_lowercase());
-            let own = if section.section == SectionKind::Cycle { "good" } else { "other" };
+            let title = section_title(section);
+            // A check judges the whole run, so a green cycle would contradict it.
+            let (own, description) = if section.outcome == Outcome::Succeeded && has_failed_check {
+                ("other", format!("{title}: its steps succeeded, but a check of the run failed"))
+            } else {
+                let own = if section.section == SectionKind::Cycle { "good" } else { "other" };
+                (own, format!("{title} {}{reason}", section.outcome.as_str().to_lowercase()))
+            };
             cycles.push(self.mark(section.started_at, section.finished_at, color(section.outcome, own), &description));
-            for phase in section.phases.iter().filter(|_| section.section == SectionKind::Cycle && names.len() > 1) {
+            let shown =
+                if section.section == SectionKind::Cycle && names.len() > 1 { &section.phases[..] } else { &[] };
+            for phase in shown
+                .iter()
+                .filter(|phase| !phase.steps.iter().all(|it| it.state == StepState::Skipped) || phase.steps.is_empty())
+            {
                 let own = format!("c{}", names.iter().position(|name| *name == phase.name).unwrap_or(0) % COLORS);
                 phases.push(self.mark(phase.started_at, phase.finished_at, color(phase.outcome, &own), &phase.name));
             }
@@ -251,7 +263,7 @@ impl Origin {
         };
         Line {
             name: name.to_owned(),
-            color: format!("c{}", color % COLORS),
+            color: format!("p{}", color % COLORS),
             points: buckets.iter().take(MAX_POINTS).map(point).collect(),
         }
     }

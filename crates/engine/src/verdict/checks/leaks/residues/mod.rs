@@ -1,0 +1,125 @@
+//! Resources that faults leave behind. A fault leaves a residue if a resource is higher after the recovery than before the fault, by a
+//! similar amount each time, and stays there.
+//!
+//! [`faults`] notes each fault that has ended, [`ledger`] divides the readings of each container among the faults and the calm time,
+//! [`releases`] follows each rise, and [`judge`] decides. This folder may use the readings of inspectors and the totals of loads.
+
+mod faults;
+mod judge;
+mod ledger;
+mod releases;
+#[cfg(test)]
+mod tests;
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::Context;
+use soak_api::{
+    Duration, RunState,
+    checkpoint::{Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource},
+    spec::monitor::PodLeaksMonitor,
+};
+use soak_plan::{
+    Plan,
+    monitor::{ContainerReadings, MonitorObservation, Source},
+};
+
+pub(super) use judge::{find, has_suspect};
+
+/// Go closes idle connections after 90 seconds, and most other runtimes release connections and threads after 60.
+const DEFAULT_CALM_TIME: Duration = Duration::from_secs(100);
+/// Time after which calm readings are added. Each change of a ledger costs a status write.
+const CALM_DELAY: TimeDelta = TimeDelta::minutes(1);
+/// Maximum number of residues of a monitor.
+const MAX_RESIDUES: usize = 192;
+
+/// Returns the time within which a healthy program releases what a fault has taken.
+pub(super) fn calm_time(monitor: &PodLeaksMonitor) -> TimeDelta {
+    monitor.residues.as_ref().and_then(|it| it.calm_time).unwrap_or(DEFAULT_CALM_TIME).as_chrono()
+}
+
+/// Returns the ledger of a resource of a container, if that has had a fault.
+pub(super) fn find_ledger<'a>(residues: &'a Residues, inspection: &str, resource: &Resource) -> Option<&'a Ledger> {
+    residues.ledgers.iter().find(|it| it.inspection == inspection && it.resource == *resource)
+}
+
+/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors.
+pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    if !plan.finds_leaks() {
+        return;
+    }
+    let section = status.current_section.as_ref();
+    let steps = section.map(|section| faults::find_steps(plan, section)).unwrap_or_default();
+    let monitors = status.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
+    for stored in monitors.filter(|it| it.residues.is_some() || !steps.is_empty()) {
+        let Some(monitor) = plan.monitors.iter().find(|it| it.name == stored.name) else { continue };
+        let Source::PodLeaks(fields) = &monitor.source else { continue };
+        let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
+        if stored.residues.is_none() {
+            let early_leak = fields.residues.as_ref().and_then(|_| super::find_leaking(fields, stored, observation));
+            stored.residues = Some(Box::new(Residues { early_leak, ..Residues::default() }));
+        }
+        let MonitorStatus { residues: Some(residues), inspections, .. } = stored else { continue };
+        let containers = &observation.inspections.readings;
+        if let Some(section) = section {
+            faults::note(residues, &steps, containers, section.started_at);
+        }
+        let is_judged = residues.calm_until.is_some() || section.is_some_and(|it| it.outcome.is_some());
+        let situation = Situation {
+            monitor: fields,
+            active_since: faults::active_since(&steps),
+            calm_delay: if is_judged { TimeDelta::zero() } else { CALM_DELAY },
+            requests_per_second: requests_per_second(&status.loads),
+        };
+        for container in containers {
+            situation.add_readings(residues, container);
+        }
+        drop_unneeded(residues, inspections, observation);
+    }
+}
+
+/// Facts about the run on which the ledgers depend.
+struct Situation<'a> {
+    monitor: &'a PodLeaksMonitor,
+    /// Start of the oldest fault that has not ended.
+    active_since: Option<DateTime<Utc>>,
+    calm_delay: TimeDelta,
+    /// Rate of all loads.
+    requests_per_second: f64,
+}
+
+impl Situation<'_> {
+    fn add_readings(&self, residues: &mut Residues, container: &ContainerReadings) {
+        let resources = container.inspection.all_series.iter().map(|series| &series.resource);
+        for resource in resources.filter(|resource| !self.monitor.ignore.contains(&resource.to_string())) {
+            ledger::update(residues, container, resource, self);
+        }
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
+fn requests_per_second(loads: &[LoadStatus]) -> f64 {
+    let totals = loads.iter().filter_map(|load| load.timeline.total());
+    totals.map(|all| 1e3 * all.tally.requests as f64 / (all.until - all.from).max(1) as f64).sum()
+}
+
+/// Keeps the size fixed. Of the containers that the monitor no longer has, only the latest one with a repeated residue remains.
+fn drop_unneeded(residues: &mut Residues, stored: &[Inspection], observation: &MonitorObservation) {
+    // After a restart of the operator, the logs arrive one by one.
+    let latest = residues.ledgers.iter().map(|it| it.read_until).max().unwrap_or(0);
+    let recent = latest - TimeDelta::minutes(15).num_milliseconds();
+    let observed = observation.inspections.latest.iter().map(|it| &**it);
+    let known: Vec<&str> = observed.chain(stored).chain(&residues.early_leak).map(|it| it.id.as_str()).collect();
+    let is_former = |ledger: &Ledger| ledger.read_until < recent && !known.contains(&ledger.inspection.as_str());
+    let suspects = residues.ledgers.iter().filter(|ledger| is_former(ledger) && has_suspect(ledger));
+    let kept = suspects.max_by_key(|ledger| ledger.read_until).map(|ledger| ledger.inspection.clone());
+    residues.ledgers.retain(|ledger| !is_former(ledger) || kept.as_ref() == Some(&ledger.inspection));
+    while residues.ledgers.iter().map(|ledger| ledger.residues.len()).sum::<usize>() > MAX_RESIDUES {
+        let all = residues.ledgers.iter().enumerate().flat_map(|(ledger, it)| {
+            it.residues.iter().enumerate().map(move |(index, it)| ((it.rises.len(), it.left / it.floor), ledger, index))
+        });
+        let weakest = all.min_by(|(one, ..), (other, ..)| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+        let Some((_, ledger, index)) = weakest else { return };
+        residues.ledgers[ledger].residues.remove(index);
+    }
+}
