@@ -1,5 +1,7 @@
 //! Entry in the history of a schedule. It outlives its run.
 
+use std::collections::BTreeMap;
+
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +16,8 @@ use crate::{
 pub const MAX_ENTRY_BYTES: usize = 64 << 10;
 /// Maximum length of a message in bytes.
 const MAX_MESSAGE: usize = 600;
+/// Maximum number of environment variables.
+const MAX_VARIABLES: usize = 100;
 
 /// Compact form of a finished run. Fields can be added, but not changed or removed.
 #[serde_with::skip_serializing_none]
@@ -45,6 +49,8 @@ pub struct HistoryEntry {
     /// Images of the system under test. Empty if they are unknown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<String>,
+    /// Digests of the environment variables of the workloads in the last snapshot. Unset if they are unknown.
+    pub variables: Option<BTreeMap<String, String>>,
     /// Failures that explain a failed run. Unset in the entries of older releases.
     pub causes: Option<EntryCauses>,
     /// Place of the records. Unset for ConfigMaps, which are deleted with the run.
@@ -66,6 +72,9 @@ impl From<&SummaryRecord> for HistoryEntry {
             let mut check = check.clone();
             check.status.message = text::cut(&check.status.message, MAX_MESSAGE);
             check.evidence.periods.clear();
+            for residue in check.evidence.leak.iter_mut().flat_map(|leak| &mut leak.residues) {
+                residue.message = text::cut(&residue.message, MAX_MESSAGE);
+            }
             check
         };
         let message = text::cut(&text::without_colors(&summary.verdict.message), MAX_MESSAGE);
@@ -81,10 +90,21 @@ impl From<&SummaryRecord> for HistoryEntry {
             metrics: summary.metrics.iter().map(|metric| MetricSummary { series: None, ..metric.clone() }).collect(),
             environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
             images: summary.tested_images(),
+            variables: find_variables(summary),
             causes: EntryCauses::of(summary),
             object_store: None,
         }
     }
+}
+
+fn find_variables(summary: &SummaryRecord) -> Option<BTreeMap<String, String>> {
+    let objects = summary.snapshots.last()?.objects.iter();
+    let mut workloads = objects.filter_map(|object| Some((&object.name, object.variables.as_ref()?))).peekable();
+    workloads.peek()?;
+    let all = workloads.flat_map(|(workload, all)| {
+        all.iter().map(move |(name, digest)| (format!("{workload}/{name}"), digest.clone()))
+    });
+    Some(all.take(MAX_VARIABLES).collect())
 }
 
 impl HistoryEntry {

@@ -89,6 +89,10 @@ pub struct ObjectState {
     /// Images of the object's containers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<String>,
+    /// Environment variables in the pod template of a workload, by `CONTAINER/NAME`. Each has four digits of a digest instead of its
+    /// value. Beyond 32 variables, the others share one. Unset for other objects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variables: Option<std::collections::BTreeMap<String, String>>,
     /// Status of the object. If it is larger than 2 KiB, only its phase and conditions are stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "anything")]

@@ -58,6 +58,8 @@ pub enum InputKind {
     Parameter,
     /// Image of the system under test.
     Image,
+    /// Environment variable of a workload in `spec.snapshots`. Its values are digests.
+    Variable,
 }
 
 /// Input that differs between two runs.
@@ -66,7 +68,7 @@ pub enum InputKind {
 pub struct InputChange {
     /// Type of the input.
     pub kind: InputKind,
-    /// Name of the parameter, or repository of the image.
+    /// Name of the parameter, repository of the image, or `WORKLOAD/CONTAINER/NAME` of the variable.
     pub name: String,
     /// Value or tag in the earlier run. Unset if the input is new.
     pub before: Option<String>,
@@ -83,7 +85,7 @@ pub struct Recurrence {
     pub occurrence: Occurrence,
     /// Latest successful run. Unset if the history has none.
     pub last_success: Option<EarlierRun>,
-    /// Up to 16 parameters and images that have changed since that run.
+    /// Up to 16 inputs that have changed since that run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<InputChange>,
     /// Command that finds the first bad value. Only set if exactly one parameter has changed.
@@ -151,7 +153,7 @@ impl Recurrence {
 }
 
 impl InputChange {
-    /// Returns the parameters and images that differ. Inputs that one of the runs has not recorded don't count.
+    /// Returns the parameters, images and environment variables that differ. Inputs that one of the runs has not recorded don't count.
     pub fn between(earlier: &HistoryEntry, later: &HistoryEntry) -> Vec<Self> {
         let mut changes = Vec::new();
         if let (Some(earlier), Some(later)) = (&earlier.environment, &later.environment) {
@@ -160,6 +162,9 @@ impl InputChange {
         if !earlier.images.is_empty() && !later.images.is_empty() {
             let (earlier, later) = (Image::parse_all(&earlier.images), Image::parse_all(&later.images));
             changes.extend(Self::compare(InputKind::Image, &versions(&earlier, &later), &versions(&later, &earlier)));
+        }
+        if let (Some(earlier), Some(later)) = (&earlier.variables, &later.variables) {
+            changes.extend(Self::compare(InputKind::Variable, earlier, later));
         }
         changes
     }
@@ -178,6 +183,9 @@ impl InputChange {
         let kind = match self.kind {
             InputKind::Parameter => "parameter",
             InputKind::Image => "image",
+            InputKind::Variable if self.before.is_none() => return format!("new variable {}", self.name),
+            InputKind::Variable if self.after.is_none() => return format!("removed variable {}", self.name),
+            InputKind::Variable => return format!("value of the variable {}", self.name),
         };
         let [before, after] = [&self.before, &self.after].map(|value| match value.as_deref() {
             None => "none",

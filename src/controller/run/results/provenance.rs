@@ -371,8 +371,30 @@ fn object_state(selection: &ResourceMonitor, object: &DynamicObject) -> ObjectSt
             .take(16)
             .map(truncate)
             .collect(),
+        variables: object
+            .data
+            .pointer("/spec/template/spec/containers")
+            .and_then(Value::as_array)
+            .map(|it| variables(it)),
         status,
     }
+}
+
+/// Returns the environment variables of containers. A value can be a password, and 16 bits of its digest don't reveal it.
+fn variables(containers: &[Value]) -> BTreeMap<String, String> {
+    const MAX_VARIABLES: usize = 32;
+    let digest = |value: &Value| soak_api::text::tail(&soak_api::records::digest(&value.to_string()), 4).to_owned();
+    let mut all: Vec<(String, &Value)> = Vec::new();
+    for container in containers {
+        let name = |variable: &str| truncate(&format!("{}/{variable}", container["name"].as_str().unwrap_or_default()));
+        let variables = container["env"].as_array().into_iter().flatten();
+        all.extend(variables.map(|variable| (name(variable["name"].as_str().unwrap_or_default()), variable)));
+        all.extend(container.get("envFrom").map(|sources| (name("envFrom"), sources)));
+    }
+    all.sort_by(|one, other| one.0.cmp(&other.0));
+    let others = all.split_off(all.len().min(MAX_VARIABLES));
+    let others = (!others.is_empty()).then(|| ("others".to_owned(), digest(&json!(others))));
+    all.into_iter().map(|(name, value)| (name, digest(value))).chain(others).collect()
 }
 
 #[cfg(test)]
@@ -383,6 +405,12 @@ mod tests {
     use super::*;
     use crate::controller::{run::cache::RunCache, test_operator};
     use soak_api::{RunState, checkpoint::RunPhase};
+
+    #[test]
+    fn changed_variable_has_other_digest_and_no_value() {
+        let of = |value: &str| variables(&[json!({"name": "web", "env": [{"name": "POOL", "value": value}]})]);
+        assert!(of("10") != of("20") && of("10") == of("10") && of("a long password")["web/POOL"].len() == 4);
+    }
 
     #[test]
     fn snapshot_contains_object_state_without_secret_data() {

@@ -12,9 +12,9 @@ use soak_api::{
 };
 
 /// Name of the success rate. No metric of a run can have this name.
-const SUCCESS_RATE: &str = "successRate";
+pub(crate) const SUCCESS_RATE: &str = "successRate";
 /// End of the name of a metric's mean.
-const MEAN: &str = " (mean)";
+pub(crate) const MEAN: &str = " (mean)";
 /// Width of the narrowest bucket of a distribution, as a share of its values.
 const BUCKET: f64 = 0.02;
 

@@ -7,7 +7,7 @@ use minijinja::{Value, context};
 
 use super::{Nights, name};
 use crate::report::{
-    analyze::trend::{TrendChange, TrendReport, trend},
+    analyze::trend::{MEAN, SUCCESS_RATE, TrendChange, TrendReport, trend},
     render::charts::{
         plots::{PLOT_SIZE, PLOT_X, PLOT_Y, draw_grid, value_scale},
         svg::{Scale, Svg},
@@ -15,6 +15,7 @@ use crate::report::{
     sentences::format,
 };
 use soak_api::{
+    MetricName, RequestFigure,
     checkpoint::{CheckResult, Evidence, Outcome},
     records::{HistoryEntry, SummaryRecord},
     spec::criteria::Statistic,
@@ -41,7 +42,16 @@ impl Nights<'_> {
             |entry: &HistoryEntry| SummaryRecord { started_at: Some(entry.created_at), ..entry.to_summary() };
         let mut rows = trend(&self.entries.iter().map(summarize).collect::<Vec<_>>());
         rows.sort_by_key(|row| (check_name(row).is_none(), row.changes.is_empty()));
-        rows.iter().map(|row| self.figure(row)).collect()
+        let mut shown: Vec<&TrendReport> = Vec::new();
+        for row in &rows {
+            // A check has its limit to show, but a metric needs a course that no other chart has.
+            let is_constant = row.values.windows(2).all(|pair| pair[0].total_cmp(&pair[1]).is_eq());
+            let is_repeated = shown.iter().any(|known| (&known.values, &known.unit) == (&row.values, &row.unit));
+            if check_name(row).is_some() || !is_constant && !is_repeated {
+                shown.push(row);
+            }
+        }
+        shown.into_iter().map(|row| self.figure(row)).collect()
     }
 
     /// Returns the label of a run on an axis.
@@ -65,8 +75,8 @@ impl Nights<'_> {
             format!("from {before} to {after} since {}", name(&self.entries[row.positions[change.index]]))
         };
         context! {
-            title => check_name(row).map_or_else(|| row.name.clone(), |name| format!("Check {name}")),
-            subtitle => check.map(|check| describe_quantity(&check.evidence)),
+            title => check_name(row).map_or_else(|| describe_metric(&row.name), |name| format!("Check {name}")),
+            subtitle => check.map_or_else(|| row.name.clone(), |check| describe_quantity(&check.evidence)),
             changes => row.changes.iter().map(describe).collect::<Vec<_>>(),
             chart => Value::from_safe_string(self.draw(row, &points, &x)),
         }
@@ -75,7 +85,7 @@ impl Nights<'_> {
     fn draw(self, row: &TrendReport, points: &[Point<'_>], x: &Scale) -> String {
         let values = points.iter().flat_map(|point| point.limits().into_iter().flatten().chain([point.value]));
         let (low, high) = (values.clone().fold(f64::INFINITY, f64::min), values.fold(f64::NEG_INFINITY, f64::max));
-        let y = value_scale(low, high);
+        let y = scale_up_to_tick(low, high, &row.unit);
         let mut svg = Svg::new(PLOT_SIZE.0, PLOT_SIZE.1, &format!("{} over {} runs", row.name, points.len()));
         draw_grid(&mut svg, &y, &row.unit);
         for (index, entry) in self.entries.iter().enumerate().step_by(self.entries.len().div_ceil(DATES)) {
@@ -110,6 +120,41 @@ impl Point<'_> {
     fn limits(&self) -> [Option<f64>; 2] {
         self.check.map_or([None; 2], |check| [check.evidence.min, check.evidence.max])
     }
+}
+
+/// Returns a vertical scale whose highest tick is not below the highest value.
+fn scale_up_to_tick(low: f64, high: f64, unit: &str) -> Scale {
+    let mut scale = value_scale(low, high);
+    // A larger range can have larger steps, and so needs another look.
+    for _ in 0..3 {
+        match scale.ticks_in(5, unit)[..] {
+            [.., below, top] if top < high => scale = value_scale(low, top + (top - below)),
+            _ => break,
+        }
+    }
+    scale
+}
+
+/// Returns the name of a row in words.
+fn describe_metric(name: &str) -> String {
+    let (metric, mean) = name.strip_suffix(MEAN).map_or((name, ""), |metric| (metric, MEAN));
+    let words = match MetricName::parse(metric) {
+        MetricName::Cycle => "Duration of a cycle".into(),
+        MetricName::Phase(phase) => format!("Duration of phase {phase}"),
+        MetricName::Output { step, output } => format!("Output {output} of step {step}"),
+        MetricName::Load { load, request, figure } => {
+            let figure = match figure {
+                RequestFigure::Latency => "Latency",
+                RequestFigure::Rate => "Requests per second",
+                RequestFigure::FailureRate | RequestFigure::Outcomes => "Failed requests",
+            };
+            request
+                .map_or_else(|| format!("{figure} of load {load}"), |name| format!("{figure} of {name} in load {load}"))
+        }
+        _ if metric == SUCCESS_RATE => "Successful cycles".into(),
+        _ => metric.to_owned(),
+    };
+    words + mean
 }
 
 fn check_name(row: &TrendReport) -> Option<&str> {

@@ -67,6 +67,21 @@ fn page_has_threshold_change_and_only_existing_reports() {
 }
 
 #[test]
+fn page_has_only_charts_that_add_information_and_names_changed_variable() {
+    let mut entries = entries("latency");
+    for (number, entry) in (0_u8..).zip(&mut entries) {
+        let metric = |name: &str, p50| MetricSummary { name: name.into(), p50, ..MetricSummary::default() };
+        entry.metrics.extend([metric("phases.pause", 10.0), metric("phases.pay", 100.0 + f64::from(number % 4) * 3.5)]);
+        entry.variables = Some([("shop/web/POOL".into(), if number < 17 { "0a1b" } else { "77f0" }.into())].into());
+    }
+    let page = Nights { schedule: "nightly", entries: &entries }.to_html(&[]).unwrap();
+    assert_eq!(page.matches("<figure>").count(), 2);
+    for expected in ["Duration of phase pay", "value of the variable shop", ">1 min 55 s<"] {
+        assert!(page.contains(expected), "{expected}");
+    }
+}
+
+#[test]
 fn text_of_users_stays_text_in_history_of_any_length() {
     let entries = entries("\"></svg><script>");
     for count in [0, 1, 2, 30] {
