@@ -34,7 +34,8 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
 
 /// Prints a soak for a workload, and the commands that start it.
 pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
-    let workload = init::Workload::read(cluster, &options.workload).await?;
+    let operator_arguments = super::doctor::operator_arguments(cluster).await;
+    let workload = init::Workload::read(cluster, &options.workload, &operator_arguments).await?;
     let soak = init::Soak::new(&workload, &options.shape)?;
     let roles = roles(&manifest::parse("the soak", &soak.manifest)?, Some(cluster), &Target::default()).await?;
     print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;

@@ -1,8 +1,9 @@
-//! A ready soak for a workload: load, a leak check, a rolling restart, a killed pod and log patterns.
+//! A ready soak for a workload: load, faults, a leak check and log patterns.
 //!
 //! Only [`Workload::read`] uses the cluster. This folder may use the quoting of roles.
 
 mod dependencies;
+mod faults;
 mod inspection;
 mod options;
 mod ports;
@@ -10,21 +11,21 @@ mod render;
 mod script;
 #[cfg(test)]
 mod tests;
+mod timetable;
 mod traffic;
 mod weaknesses;
 mod workload;
 
 use crate::{error::CliError, report::ReportError};
+use faults::Faults;
 use script::Script;
-use soak_api::Duration;
 use soak_plan::schedule::CronSchedule;
+use timetable::Timetable;
 use traffic::Traffic;
 
 pub use options::Shape;
 pub use workload::{Workload, WorkloadRef};
 
-/// Shortest duration in which the leak check gets enough samples.
-const MIN_DURATION: Duration = Duration::from_secs(120);
 /// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
 const RATE_PER_REPLICA: u32 = 50;
 /// The same for connections without requests. Real clients of databases and queues keep their connections.
@@ -58,12 +59,15 @@ struct Design<'a> {
     /// Requests to the workload, or the reason why the soak has no load.
     traffic: Result<Traffic, String>,
     script: Option<Script>,
+    faults: Faults,
+    times: Timetable,
 }
 
 impl Soak {
     pub fn new(workload: &Workload, shape: &Shape) -> Result<Self, CliError> {
         let design = Design::new(workload, shape).map_err(CliError::InvalidWorkload)?;
-        let hints = [weaknesses::find(&design), design.describe(), design.commands()].concat();
+        let hints =
+            [weaknesses::find(&design), design.describe(), design.describe_faults(), design.commands()].concat();
         let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
         let header =
             [&title].into_iter().chain(&hints).map(|line| ["# ", &line.replace('\n', " "), "\n"].concat()).collect();
@@ -74,9 +78,6 @@ impl Soak {
 
 impl<'a> Design<'a> {
     fn new(workload: &'a Workload, shape: &'a Shape) -> Result<Self, String> {
-        if shape.duration < MIN_DURATION {
-            return Err(format!("--duration: must be at least {MIN_DURATION}"));
-        }
         if let Some(Err(error)) = shape.schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
             return Err(format!("--schedule: {}", error.problem));
         }
@@ -93,7 +94,13 @@ impl<'a> Design<'a> {
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = shape.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
         let name = soak_api::text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
-        Ok(Self { workload, shape, name, rate, traffic, script: shape.read_script()? })
+        let (script, selection) = (shape.read_script()?, shape.faults.clone().unwrap_or_default());
+        let faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str), script.is_some());
+        let times = Timetable::new(shape.duration, &faults).map_err(|minimum| {
+            let cause = if faults.repeated.is_empty() { "" } else { " for three cycles of these faults" };
+            format!("--duration: must be at least {minimum}{cause}")
+        })?;
+        Ok(Self { workload, shape, name, rate, traffic, script, faults, times })
     }
 
     const fn has_load(&self) -> bool {
@@ -104,7 +111,7 @@ impl<'a> Design<'a> {
     fn outage(&self) -> Option<&'static str> {
         let is_headless = self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless);
         match self.workload.replicas() {
-            _ if !self.has_load() => None,
+            _ if !self.has_load() || !self.faults.replaces_pods() => None,
             1 => Some("there is only one pod"),
             _ => is_headless.then_some("clients keep the old addresses of a headless Service"),
         }
@@ -148,11 +155,36 @@ impl<'a> Design<'a> {
         lines
     }
 
+    fn describe_faults(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.shape.faults.is_none() && self.has_load() {
+            lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
+        }
+        if !self.faults.repeated.is_empty() {
+            let Timetable { cycles, total_seconds, .. } = self.times;
+            let minutes = total_seconds.div_ceil(60);
+            lines.push(format!("The soak has {cycles} cycles of faults, and takes about {minutes} minutes."));
+        }
+        if self.faults.has_clients() {
+            lines.push(
+                "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
+                    .into(),
+            );
+        }
+        lines.extend(self.faults.omitted.iter().map(|part| format!("The soak doesn't test {part}.")));
+        lines
+    }
+
     fn commands(&self) -> Vec<String> {
         let (name, namespace) = (&self.name, &self.workload.namespace);
         let command = if self.shape.schedule.is_some() { "trigger" } else { "wait" };
+        let effect = if self.faults.replaces_pods() {
+            "restarts the workload and deletes its pods"
+        } else {
+            "disturbs the pods"
+        };
         vec![
-            "The soak restarts the workload and deletes its pods. To start it, save it as soak.yaml, and then:".into(),
+            format!("The soak {effect}. To start it, save it as soak.yaml, and then:"),
             format!(
                 "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
             ),

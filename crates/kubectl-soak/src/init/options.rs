@@ -2,15 +2,22 @@
 
 use std::path::PathBuf;
 
-use super::script::{Script, Tool};
+use super::{
+    faults::Selection,
+    script::{Script, Tool},
+};
 use soak_api::{Duration, spec::load::MAX_RATE};
 
 /// Options that adapt the soak.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Shape {
-    /// Duration of the run, at least 2m. A longer run finds slower leaks.
-    #[arg(long, default_value = "5m")]
-    pub duration: Duration,
+    /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. Defaults to 5m, and to about 15m with --faults all.
+    #[arg(long)]
+    pub duration: Option<Duration>,
+    /// Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill.
+    /// A minus leaves one out, as in all,-burst. Defaults to restart,kill.
+    #[arg(long, value_name = "LIST", allow_hyphen_values = true)]
+    pub faults: Option<Selection>,
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub schedule: Option<String>,

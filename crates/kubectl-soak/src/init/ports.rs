@@ -67,7 +67,7 @@ pub(super) struct Port<'a> {
     service: &'a Service,
     spec: &'a ServicePort,
     /// Number of the port in the pods.
-    target: i32,
+    pub(super) target: i32,
 }
 
 /// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.

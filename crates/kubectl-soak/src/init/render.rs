@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 
 use super::{Design, dependencies, traffic::Traffic};
 use crate::access::scalar;
-use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE};
+use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE, text};
 use soak_plan::permissions::referenced_secrets;
 
-/// Estimated duration of the restart and the killed pod, in seconds.
-const DISRUPTION_SECONDS: u64 = 45;
+/// Maximum number of pods that get the faults of a cycle. The doses of many pods would add up in a shared database.
+const MAX_TARGETS: u64 = 4;
 /// Number of requests per second that one worker sends over connections that it keeps.
 const RATE_PER_WORKER: u32 = 2_000;
 /// Lowest rate at which a minute has enough requests for the 99th percentile.
@@ -18,8 +18,8 @@ const MEBIBYTE: f64 = 1_048_576.0;
 
 /// Returns the run or the schedule.
 pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> {
-    let Design { workload, shape, name, rate, traffic, script } = design;
-    let serve = shape.duration.as_std().as_secs() - DISRUPTION_SECONDS;
+    let Design { workload, shape, name, rate, traffic, script, faults, times } = design;
+    let serve = times.serve_seconds;
     // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
     let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
     let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
@@ -28,14 +28,23 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     environment
         .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
     environment.add_filter("text", |text: &str| scalar(&text.replace("${", "$${")));
+    environment.add_filter("literal", |text: &str| scalar(text));
     environment.add_template("load", include_str!("load.yaml.j2"))?;
+    environment.add_template("faults", include_str!("faults.yaml.j2"))?;
     environment.add_template("run", include_str!("run.yaml.j2"))?;
     environment.add_template("soak", include_str!("soak.yaml.j2"))?;
     let values = context! {
         name,
         namespace => &workload.namespace,
         schedule => shape.schedule.clone(),
-        duration => shape.duration.to_string(),
+        duration => Duration::from_secs(times.total_seconds).to_string(),
+        cycles => times.cycles,
+        faults => minijinja::Value::from(Serde(&faults.repeated)),
+        not_tested => faults.omitted.iter().map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
+        network_mode => workload.network_mode.to_string(),
+        targets => MAX_TARGETS,
+        targets_all => workload.replicas() <= MAX_TARGETS,
+        calm => Duration::from_secs(times.calm_seconds).to_string(),
         has_load => design.has_load(),
         rate => *rate,
         connection_lifetime => if *rate <= MAX_CONNECTION_RATE / 2 { "1ms" } else { "1s" },
@@ -49,7 +58,8 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         selector => flow(&json!(workload.pods.selector)),
         container => workload.container().map(|it| it.name.as_str()),
         secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
-        restarts => workload.can_restart(),
+        restarts => faults.restarts,
+        kills => faults.kills,
         killed => workload.killed_pods(),
         serve => Duration::from_secs(serve).to_string(),
         // Errors must occur in about one second of each minute, and in more than five seconds.

@@ -11,7 +11,7 @@ use super::{
 use crate::{commands::validate, input::manifest};
 
 fn shape(duration: &str) -> Shape {
-    Shape { duration: duration.parse().unwrap(), ..Shape::default() }
+    Shape { duration: Some(duration.parse().unwrap()), ..Shape::default() }
 }
 
 fn typed<T: DeserializeOwned>(object: Value) -> T {
@@ -48,6 +48,7 @@ fn shop() -> Workload {
         budgets: vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}}))],
         config_maps: Vec::new(),
         inspection_obstacle: None,
+        network_mode: inspection::NetworkMode::EphemeralContainer,
     }
 }
 
@@ -104,6 +105,93 @@ fn soak_follows_service_probe_limit_and_budget() {
     );
     assert_eq!(spec["phases"][0]["steps"][0]["sleep"]["duration"], "7h59m15s");
     assert_eq!((&spec["duration"], &spec["evidence"]["redact"][0]["secretName"]), (&json!("8h"), &json!("db")));
+}
+
+fn with_faults(list: &str, duration: Option<&str>) -> Shape {
+    Shape { faults: Some(list.parse().unwrap()), duration: duration.map(|it| it.parse().unwrap()), ..Shape::default() }
+}
+
+/// Returns the steps of all phases as `PHASE/STEP`.
+fn steps(run: &Value) -> Vec<String> {
+    let phases = run["spec"]["phases"].as_array().unwrap().iter();
+    let steps = phases.flat_map(|phase| phase["steps"].as_array().unwrap().iter().map(move |step| (phase, step)));
+    steps
+        .map(|(phase, step)| format!("{}/{}", phase["name"].as_str().unwrap(), step["name"].as_str().unwrap()))
+        .collect()
+}
+
+#[test]
+fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
+    let (run, hints) = generate(&shop(), &with_faults("all", None));
+    let expected = "serve/serve faults/stall faults/reset faults/dead-connections faults/burst faults/abort faults/connect-and-close \
+                    faults/unknown-paths calm/calm restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
+    assert_eq!(steps(&run).join(" "), expected);
+    let spec = &run["spec"];
+    let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
+    let last = "cycle.number == 4";
+    assert_eq!(json!(conditions), json!(["cycle.number == 1", null, last, last, last]));
+    let usual = generate(&shop(), &Shape::default()).0;
+    assert_eq!(spec["phases"][0]["steps"], usual["spec"]["phases"][0]["steps"]);
+    for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
+        assert_eq!(filtered["outside"], json!({"phase": "faults"}));
+    }
+    assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
+    assert!(hints.contains("4 cycles of faults") && hints.contains("databases"), "{hints}");
+    assert!(generate(&shop(), &Shape::default()).1.contains("--faults all"));
+}
+
+#[test]
+fn list_selects_faults() {
+    let steps = |list| steps(&generate(&shop(), &with_faults(list, None)).0).join(" ");
+    assert_eq!(
+        steps("abort,dead-connections,-abort"),
+        "serve/serve faults/dead-connections faults/reconnect calm/calm"
+    );
+    assert_eq!(steps("kill"), "serve/serve kill/kill kill/settle");
+    assert!(!steps("all, -burst").contains("burst") && steps("all,-kill").ends_with("old-pods-stop"));
+    assert!("stal".parse::<faults::Selection>().unwrap_err().contains("one of stall, reset"));
+    assert!("-burst".parse::<faults::Selection>().unwrap_err().contains("all,-burst"));
+}
+
+#[test]
+fn longer_duration_gives_more_cycles_within_limit_of_containers() {
+    let cycles = |duration| generate(&shop(), &with_faults("all", Some(duration))).0["spec"]["cycles"].clone();
+    assert_eq!(["12m", "30m", "720h"].map(cycles), [3, 7, 15]);
+    let error = Soak::new(&shop(), &with_faults("all", Some("5m"))).err().unwrap().to_string();
+    assert!(error.contains("--duration: must be at least 11m for three cycles"), "{error}");
+}
+
+#[test]
+fn large_workload_has_same_targets_in_each_cycle() {
+    let mut workload = shop();
+    workload.pods.replicas = 20;
+    let run = generate(&workload, &with_faults("all", None)).0;
+    let target = &run["spec"]["phases"][1]["steps"][0]["inject"]["template"]["target"];
+    assert_eq!((&target["count"], &target["order"]), (&json!(4), &json!("Oldest")));
+}
+
+#[test]
+fn soak_and_verdict_say_which_faults_are_left_out() {
+    let refused = inspection::NetworkMode::Impossible("the cluster refuses ${it}".into());
+    let cases = [
+        (
+            Workload { network_mode: refused, ..shop() },
+            "the faults stall, reset, dead-connections (because the cluster refuses ${it})",
+        ),
+        (Workload { inspection_obstacle: Some("x".into()), ..shop() }, "what faults leave behind (because x)"),
+        (example("redis"), "the faults burst, abort, unknown-paths (because the port is not known to speak HTTP"),
+        (Workload { services: Vec::new(), ..shop() }, "(because no load could show a recovery)"),
+    ];
+    for (workload, part) in cases {
+        let (run, hints) = generate(&workload, &with_faults("all", None));
+        assert!(
+            run["spec"]["criteria"]["notTested"][0].as_str().unwrap().contains(part) && hints.contains(part),
+            "{hints}"
+        );
+    }
+    for name in ["etcd", "nats", "postgresql", "tomcat"] {
+        generate(&example(name), &with_faults("all", None));
+    }
 }
 
 #[test]

@@ -18,6 +18,8 @@ pub(super) struct Traffic {
     /// URL without a path, for scripts.
     pub base_url: String,
     pub request: Request,
+    /// Number of the port in the pods.
+    pod_port: i32,
     has_tls: bool,
     /// Whether a probe or the user has named the request. Otherwise, any answer of the application counts.
     is_known: bool,
@@ -30,7 +32,7 @@ pub(super) struct Traffic {
 #[derive(Debug, Serialize)]
 #[serde(tag = "protocol", rename_all = "lowercase")]
 pub(super) enum Request {
-    Http { url: String, is_http2: bool, headers: Vec<(String, String)> },
+    Http { url: String, path: String, is_http2: bool, headers: Vec<(String, String)> },
     Grpc { body: Option<String> },
     Tcp,
 }
@@ -50,8 +52,10 @@ impl Traffic {
             _ => {
                 let path = path.or(http.and_then(|probe| probe.path.as_deref())).unwrap_or_default();
                 let headers = http.into_iter().flat_map(|probe| probe.http_headers.iter().flatten());
+                let path = format!("/{}", utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL));
                 Request::Http {
-                    url: format!("{base_url}/{}", utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL)),
+                    url: format!("{base_url}{path}"),
+                    path,
                     is_http2: protocol == Protocol::Http2,
                     headers: headers.map(|header| (header.name.clone(), header.value.clone())).collect(),
                 }
@@ -61,6 +65,7 @@ impl Traffic {
             has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
             is_known: path.is_some() || http.is_some() || grpc.is_some(),
             is_headless: port.is_headless(),
+            pod_port: port.target,
             timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
             address,
             base_url,

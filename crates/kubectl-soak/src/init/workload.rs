@@ -14,7 +14,11 @@ use k8s_openapi::{
 use kube::{Resource, core::SelectorExt};
 use serde::de::DeserializeOwned;
 
-use super::{dependencies, inspection, ports::is_monitoring};
+use super::{
+    dependencies,
+    inspection::{self, NetworkMode},
+    ports::is_monitoring,
+};
 use crate::{
     cluster::{self, Cluster, ClusterError},
     error::CliError,
@@ -154,10 +158,16 @@ pub struct Workload {
     pub(super) config_maps: Vec<ConfigMap>,
     /// Reason why a `podLeaks` monitor can't inspect the pods.
     pub(super) inspection_obstacle: Option<String>,
+    pub(super) network_mode: NetworkMode,
 }
 
 impl Workload {
-    pub async fn read(cluster: &Cluster, WorkloadRef { kind, name }: &WorkloadRef) -> Result<Self, CliError> {
+    /// Reads a workload. `operator_arguments` are those that the user can see.
+    pub async fn read(
+        cluster: &Cluster,
+        WorkloadRef { kind, name }: &WorkloadRef,
+        operator_arguments: &[String],
+    ) -> Result<Self, CliError> {
         let namespace = cluster.namespace().to_owned();
         let pods = match kind {
             Kind::Deployment => read_pods::<Deployment>(cluster, name).await?,
@@ -172,13 +182,25 @@ impl Workload {
         let services = cluster::list(&cluster.api(), "").await?;
         let budgets = cluster::list(&cluster.api(), "").await?;
         let (kind, name, config_maps) = (*kind, name.clone(), Vec::new());
-        let workload = Self { kind, name, namespace, pods, services, budgets, config_maps, inspection_obstacle: None };
+        let workload = Self {
+            kind,
+            name,
+            namespace,
+            pods,
+            services,
+            budgets,
+            config_maps,
+            inspection_obstacle: None,
+            network_mode: NetworkMode::EphemeralContainer,
+        };
         let mut config_maps = Vec::new();
         for name in workload.container().into_iter().flat_map(dependencies::config_maps).collect::<BTreeSet<_>>() {
             // They only add suggestions, so the user needs no permission for them.
             config_maps.extend(cluster.api::<ConfigMap>().get(name).await);
         }
-        Ok(Self { config_maps, inspection_obstacle: inspection::find_obstacle(cluster, &workload).await, ..workload })
+        let inspection_obstacle = inspection::find_obstacle(cluster, &workload).await;
+        let network_mode = inspection::find_network_mode(cluster, &workload, operator_arguments).await;
+        Ok(Self { config_maps, inspection_obstacle, network_mode, ..workload })
     }
 
     /// Returns the spec of the pods.

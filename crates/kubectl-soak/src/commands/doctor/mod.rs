@@ -3,6 +3,8 @@
 mod network;
 mod operator;
 
+pub(super) use operator::operator_arguments;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write,

@@ -30,7 +30,8 @@ pub(super) async fn check(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
     // Tenants can't always read their namespace, or the Deployment of the operator.
     let namespace = Api::<Namespace>::all(cluster.client()).get_metadata(cluster.namespace()).await.ok();
     let level = namespace.as_ref().and_then(|it| it.labels().get(POD_SECURITY)).filter(|level| *level != "privileged");
-    let obstacle = if operator::has_argument(cluster, "--injection-allow-ephemeral-network=false").await {
+    let arguments = operator::operator_arguments(cluster).await;
+    let obstacle = if arguments.iter().any(|it| it == "--injection-allow-ephemeral-network=false") {
         Some(Obstacle {
             cause: "the operator forbids it".into(),
             fix: "Set the chart value injections.allowEphemeralNetwork, or use mode: Node",

@@ -39,11 +39,11 @@ async fn find_operators(cluster: &Cluster) -> Result<Vec<Deployment>, ClusterErr
     Ok(operators)
 }
 
-/// Returns whether an operator of the namespace is known to have a command-line argument.
-pub(super) async fn has_argument(cluster: &Cluster, argument: &str) -> bool {
+/// Returns the command-line arguments of the operators of the namespace, as far as the user may read them.
+pub(in crate::commands) async fn operator_arguments(cluster: &Cluster) -> Vec<String> {
     let operators = find_operators(cluster).await.unwrap_or_default();
     let containers = operators.iter().filter_map(pod_spec).flat_map(|spec| &spec.containers);
-    containers.flat_map(|it| it.args.iter().flatten()).any(|it| it == argument)
+    containers.flat_map(|it| it.args.iter().flatten()).cloned().collect()
 }
 
 /// Checks that workers and helpers can pull the operator's image, if its registry is private.
