@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{first_soak, leaks, manifests, real_faults},
+    examples::{bugs, first_soak, leaks, manifests, real_faults},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 20] = [
+const BENCHMARKS: [&str; 21] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -32,6 +32,7 @@ const BENCHMARKS: [&str; 20] = [
     first_soak::NAME,
     leaks::NAME,
     real_faults::NAME,
+    bugs::NAME,
     long_run::NAME,
     NEIGHBOR,
     "start",
@@ -51,7 +52,8 @@ const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 9] = [
+const WITHOUT_RELEASE: [&str; 10] = [
+    bugs::NAME,
     BUILD,
     SEARCH,
     FIDELITY,
@@ -71,8 +73,13 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
+    /// Pairs in `bugs`, such as `psycopg-pool`. Defaults to all.
+    pairs: Vec<String>,
+    /// Faults of `init` in `first-soak`, such as `all`.
+    #[arg(long, value_name = "LIST")]
+    faults: Option<String>,
     /// Name of the cluster. The command starts the cluster if it does not run, and keeps it.
     #[arg(long, default_value = "bench")]
     cluster: String,
@@ -96,7 +103,10 @@ pub struct Options {
 impl Options {
     /// Returns whether the results don't depend on the version of Kubernetes, so that it need not be built.
     pub fn accepts_any_kubernetes(&self) -> bool {
-        matches!(self.name.as_deref(), Some(first_soak::NAME | leaks::NAME | real_faults::NAME | long_run::NAME))
+        matches!(
+            self.name.as_deref(),
+            Some(first_soak::NAME | leaks::NAME | real_faults::NAME | bugs::NAME | long_run::NAME)
+        )
     }
 }
 
@@ -113,6 +123,7 @@ pub fn run(options: &Options) -> Result<()> {
             None => bail!("benchmark {name} does not exist; must be one of {}", BENCHMARKS.join(", ")),
         },
     };
+    ensure!(options.pairs.is_empty() || names == [bugs::NAME], "only the benchmark bugs takes more names");
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
     // In `load`, only the worker is measured.
     if !names.iter().all(|name| WITHOUT_RELEASE.contains(name) || *name == LOAD) {
@@ -169,7 +180,10 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
             return last_line(command);
         }
-        (first_soak::NAME, Some(cluster)) => return first_soak::run(cluster, options.manifest.as_deref()),
+        (first_soak::NAME, Some(cluster)) => {
+            return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref());
+        }
+        (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),

@@ -1,20 +1,13 @@
 //! `cargo xtask bench first-soak`: gives the output of `kubectl soak init` to `apply` and `wait`, for healthy and defective workloads.
 
-use std::{
-    fs,
-    panic::resume_unwind,
-    path::Path,
-    process::{Command, Output},
-    thread,
-    time::{Duration, Instant},
-};
+use std::{panic::resume_unwind, path::Path, thread, time::Duration};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    examples::{leaks, web_service},
+    examples::{generated_soak::Subject, leaks, web_service},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     operator::Operator,
@@ -25,6 +18,8 @@ use crate::{
 pub const NAME: &str = "first-soak";
 /// Time between the starts of two workloads. If several restarted together, the Services of a small machine would lag behind their pods.
 const STAGGER: Duration = Duration::from_secs(45);
+/// The same for soaks with more faults, which take three times as long, and start many containers.
+const STAGGER_WITH_FAULTS: Duration = Duration::from_secs(270);
 
 /// Workload in `examples/first-soak`, with the right result.
 struct Workload {
@@ -60,8 +55,9 @@ struct Trial {
     details: Value,
 }
 
-/// Soaks the workloads, or only those in a list with commas, and returns the figures. The manifests and reports remain in the target directory.
-pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
+/// Soaks the workloads, or only those in a list with commas, and returns the figures. `faults` is the option of `init`. The manifests
+/// and reports remain in the target directory.
+pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>) -> Result<Value> {
     let is_selected = |it: &&Workload| only.is_none_or(|names| names.split(',').any(|name| name == it.name));
     let workloads: Vec<&Workload> = WORKLOADS.iter().filter(is_selected).collect();
     ensure!(!workloads.is_empty(), "--manifest must be the name of a file in examples/first-soak, without .yaml");
@@ -76,9 +72,9 @@ pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
         let mut threads = Vec::new();
         for workload in &workloads {
             if !threads.is_empty() {
-                thread::sleep(STAGGER);
+                thread::sleep(if faults.is_some() { STAGGER_WITH_FAULTS } else { STAGGER });
             }
-            threads.push(scope.spawn(|| soak(workload, &kubectl, &plugin, &directory)));
+            threads.push(scope.spawn(|| soak(workload, faults, &kubectl, &plugin, &directory)));
         }
         threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     });
@@ -102,47 +98,26 @@ pub fn run(cluster: &Running, only: Option<&str>) -> Result<Value> {
     }))
 }
 
-fn soak(workload: &Workload, kubectl: &Kubectl, plugin: &Path, directory: &Path) -> Result<Trial> {
-    let (namespace, directory) = (format!("first-soak-{}", workload.name), &directory.join(workload.name));
-    let delete = |wait| kubectl.run(&["delete", "namespace", &namespace, "--ignore-not-found", wait]);
-    delete("--wait=true")?;
-    kubectl.run(&["create", "namespace", &namespace])?;
-    let inside = kubectl.with_namespace(&namespace);
-    inside.apply(&workspace::read(&format!("examples/first-soak/{}.yaml", workload.name))?)?;
-    let all = inside.run(&["get", "deployments,statefulsets", "--output=name"])?;
-    all.lines().try_for_each(|object| inside.run(&["rollout", "status", object, "--timeout=3m"]).map(drop))?;
-    let object = all.lines().find(|it| it.ends_with("/shop")).context("the file has no workload with the name shop")?;
-    let soak = |arguments: &[&str]| -> Result<Output> {
-        let mut command = Command::new(plugin);
-        command.args(arguments).args(["--namespace", &namespace]).arg("--kubeconfig").arg(kubectl.kubeconfig());
-        command.output().context("failed to start the plugin")
+fn soak(
+    workload: &Workload,
+    faults: Option<&str>,
+    kubectl: &Kubectl,
+    plugin: &Path,
+    directory: &Path,
+) -> Result<Trial> {
+    let Workload { name, cause } = workload;
+    let subject = Subject {
+        namespace: &format!("first-soak-{name}"),
+        manifests: &workspace::read(&format!("examples/first-soak/{name}.yaml"))?,
+        name: "shop",
+        options: &faults.into_iter().flat_map(|list| ["--faults", list]).collect::<Vec<_>>(),
     };
-
-    let start = Instant::now();
-    let generated = soak(&["init", object])?;
-    let hints = String::from_utf8_lossy(&generated.stderr);
-    ensure!(generated.status.success(), "kubectl soak init: {hints}");
-    let label =
-        hints.lines().find_map(|line| line.trim().strip_prefix("kubectl label ")).context("init printed no label")?;
-    kubectl
-        .run(&["label"].into_iter().chain(label.split(' ').take_while(|word| !word.is_empty())).collect::<Vec<_>>())?;
-    _ = fs::remove_dir_all(directory);
-    fs::create_dir_all(directory)?;
-    let file = directory.join("soak.yaml");
-    fs::write(&file, &generated.stdout)?;
-    kubectl.run(&["apply", "-f", &file.to_string_lossy()])?;
-    let code = soak(&["wait", "shop", "--timeout=15m", "--report", &directory.to_string_lossy()])?.status.code();
-    let seconds = start.elapsed().as_secs();
-
-    let report: Value =
-        serde_json::from_slice(&fs::read(directory.join("summary.json")).unwrap_or_default()).unwrap_or_default();
-    let (verdict, sentence) = (&report["verdict"]["phase"], report["cause"].as_str().unwrap_or_default());
-    eprintln!("  {}: {verdict} after {seconds} s: {sentence}", workload.name);
-    delete("--wait=false")?;
+    let outcome = subject.soak(kubectl, plugin, &directory.join(name))?;
+    let sentence = &outcome.first_sentence;
     Ok(Trial {
-        is_correct: code == Some(if workload.cause.is_empty() { 0 } else { 3 }),
-        names_cause: !workload.cause.is_empty() && workload.cause.iter().all(|part| sentence.contains(part)),
-        needs_no_edit: matches!(code, Some(0 | 3)),
-        details: json!({"workload": workload.name, "verdict": verdict, "seconds": seconds, "firstSentence": sentence}),
+        is_correct: if cause.is_empty() { outcome.has_succeeded() } else { outcome.has_failed() },
+        names_cause: !cause.is_empty() && cause.iter().all(|part| sentence.contains(part)),
+        needs_no_edit: outcome.needs_no_edit(),
+        details: json!({"workload": name, "verdict": outcome.verdict, "seconds": outcome.seconds, "firstSentence": sentence}),
     })
 }

@@ -1,9 +1,11 @@
 //! Commands that run the examples and check their results.
 
+pub(crate) mod bugs;
 pub(crate) mod ci_soak;
 pub(crate) mod etcd_restart;
 pub(crate) mod example;
 pub(crate) mod first_soak;
+pub(crate) mod generated_soak;
 pub(crate) mod hub_switchover;
 pub(crate) mod leaks;
 pub(crate) mod manifests;

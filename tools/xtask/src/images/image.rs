@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::Write,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -31,6 +32,8 @@ pub struct ImageSpec {
     entrypoint: Vec<String>,
     command: Vec<String>,
     user: Option<u32>,
+    variables: BTreeMap<String, String>,
+    working_directory: String,
     compression: Compression,
 }
 
@@ -43,6 +46,8 @@ impl ImageSpec {
             entrypoint: Vec::new(),
             command: Vec::new(),
             user: None,
+            variables: [("PATH".into(), "/bin:/usr/bin".into())].into(),
+            working_directory: "/".into(),
             compression: Compression::fast(),
         }
     }
@@ -92,6 +97,43 @@ impl ImageSpec {
             self = self.file(&file, &Path::new(path).join(file.strip_prefix(source)?).to_string_lossy(), 0o644);
         }
         Ok(self)
+    }
+
+    /// Adds a directory with its links and executable files, except for some paths in it.
+    pub fn tree(mut self, source: &Path, path: &str, skipped: &[&str]) -> Result<Self> {
+        let mut directories = vec![source.to_owned()];
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(&directory).with_context(|| format!("failed to read {}", directory.display()))? {
+                let (file, metadata) = entry.and_then(|entry| Ok((entry.path(), entry.metadata()?)))?;
+                let relative = file.strip_prefix(source)?;
+                if skipped.iter().any(|it| relative == Path::new(it)) {
+                    continue;
+                }
+                let name = Path::new(path).join(relative).to_string_lossy().into_owned();
+                if metadata.is_dir() {
+                    directories.push(file);
+                } else if metadata.is_symlink() {
+                    self = self.link(&name, &fs::read_link(&file)?.to_string_lossy());
+                } else {
+                    self = self.file(&file, &name, if metadata.mode() & 0o100 == 0 { 0o644 } else { 0o755 });
+                }
+            }
+        }
+        Ok(self)
+    }
+
+    /// Sets an environment variable.
+    #[must_use]
+    pub fn variable(mut self, name: &str, value: &str) -> Self {
+        self.variables.insert(name.into(), value.into());
+        self
+    }
+
+    /// Sets the working directory. Defaults to `/`.
+    #[must_use]
+    pub fn working_directory(mut self, path: &str) -> Self {
+        self.working_directory = path.into();
+        self
     }
 
     /// Adds a symbolic link.
@@ -153,10 +195,11 @@ fn output(program: &str, arguments: &[&Path]) -> Result<String> {
 /// Builds an image, and returns the path of its archive in the cache.
 pub fn build(spec: &ImageSpec) -> Result<PathBuf> {
     let layer = create_layer(spec).with_context(|| format!("failed to build image {}", spec.reference))?;
+    let variables: Vec<String> = spec.variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let mut config = json!({
         "architecture": ARCHITECTURE,
         "os": "linux",
-        "config": {"Entrypoint": spec.entrypoint, "Cmd": spec.command, "Env": ["PATH=/bin:/usr/bin"], "WorkingDir": "/"},
+        "config": {"Entrypoint": spec.entrypoint, "Cmd": spec.command, "Env": variables, "WorkingDir": spec.working_directory},
         "rootfs": {"type": "layers", "diff_ids": [digest(&layer)]},
     });
     if let Some(user) = spec.user {

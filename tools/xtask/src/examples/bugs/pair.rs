@@ -1,0 +1,117 @@
+//! Folders in `examples/bugs`. Each has a small service around a library, with a release that has a bug and one that fixes it.
+
+use std::{collections::BTreeMap, fs, path::PathBuf};
+
+use anyhow::{Context, Result, bail};
+use regex::Regex;
+
+use crate::workspace;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Variant {
+    Broken,
+    Fixed,
+}
+
+impl Variant {
+    pub(super) const BOTH: [Self; 2] = [Self::Broken, Self::Fixed];
+
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Broken => "broken",
+            Self::Fixed => "fixed",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Runtime {
+    Go,
+    Java,
+    Node,
+    Python,
+}
+
+/// Folder with its `bug.env`.
+pub(super) struct Pair {
+    pub(super) name: String,
+    pub(super) runtime: Runtime,
+    settings: BTreeMap<String, String>,
+    finds: Regex,
+}
+
+impl Pair {
+    pub(super) fn read_all() -> Result<Vec<Self>> {
+        let mut all = Vec::new();
+        for entry in fs::read_dir(workspace::root().join("examples/bugs"))? {
+            let entry = entry?;
+            if entry.path().is_dir() {
+                let name = entry.file_name().to_string_lossy().into_owned();
+                all.push(Self::read(&name).with_context(|| format!("failed to read examples/bugs/{name}"))?);
+            }
+        }
+        all.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(all)
+    }
+
+    fn read(name: &str) -> Result<Self> {
+        let text = workspace::read(&format!("examples/bugs/{name}/bug.env"))?;
+        let lines = text.lines().filter_map(|line| line.split_once('='));
+        let settings: BTreeMap<_, _> =
+            lines.map(|(key, value)| (key.to_owned(), value.trim_matches('"').to_owned())).collect();
+        let runtime = match settings.get("RUNTIME").map(String::as_str) {
+            Some("go") => Runtime::Go,
+            Some("java") => Runtime::Java,
+            Some("node") => Runtime::Node,
+            Some("python") => Runtime::Python,
+            _ => bail!("RUNTIME must be go, java, node or python"),
+        };
+        let finds = Regex::new(settings.get("FINDS").context("FINDS is required")?)?;
+        Ok(Self { name: name.to_owned(), runtime, settings, finds })
+    }
+
+    /// Returns a value of `bug.env`, or an empty string.
+    pub(super) fn setting(&self, key: &str) -> &str {
+        self.settings.get(key).map_or("", String::as_str)
+    }
+
+    pub(super) fn sources(&self) -> PathBuf {
+        workspace::root().join("examples/bugs").join(&self.name).join("app")
+    }
+
+    pub(super) fn packages(&self, variant: Variant) -> Vec<&str> {
+        let own = self.setting(&variant.name().to_uppercase());
+        self.setting("COMMON").split_whitespace().chain(own.split_whitespace()).collect()
+    }
+
+    pub(super) fn image(&self, variant: Variant) -> String {
+        format!("localhost/{}-{}:1", self.name, variant.name())
+    }
+
+    pub(super) fn manifests(&self, variant: Variant) -> Result<String> {
+        let text = workspace::read(&format!("examples/bugs/{}/workload.yaml", self.name))?;
+        Ok(text.replace("@IMAGE@", &self.image(variant)).replace("@VARIANT@", variant.name()))
+    }
+
+    /// Returns whether a sentence names the bug, and one of its faults if it needs one.
+    pub(super) fn is_named_by(&self, sentence: &str) -> bool {
+        self.finds.is_match(sentence)
+            && self.setting("FAULT").split(" or ").any(|fault| sentence.to_lowercase().contains(fault))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentence_needs_finding_and_fault() {
+        let all = Pair::read_all().unwrap();
+        let pair = all.iter().find(|pair| pair.name == "goredis-dial-queue").unwrap();
+        assert!(pair.is_named_by("A reset of the connections leaves 1 MiB of heap in go-redis"));
+        assert!(
+            !pair.is_named_by("Pod a leaks 1 MiB of heap per hour in go-redis")
+                && !pair.is_named_by("A stall leaves 9 sockets")
+        );
+    }
+}

@@ -1,0 +1,95 @@
+//! Gives the output of `kubectl soak init` to `apply` and `wait`, as a user would.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Output},
+    time::Instant,
+};
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::kubectl::Kubectl;
+
+/// Workload that gets a generated soak.
+pub struct Subject<'a> {
+    /// Namespace that is created for it, and deleted afterward.
+    pub namespace: &'a str,
+    pub manifests: &'a str,
+    /// Name of the Deployment or StatefulSet.
+    pub name: &'a str,
+    /// Options of `init`.
+    pub options: &'a [&'a str],
+}
+
+/// Result of a generated soak.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Outcome {
+    /// Exit code of `wait`.
+    pub code: Option<i32>,
+    pub verdict: String,
+    pub seconds: u64,
+    pub first_sentence: String,
+}
+
+impl Outcome {
+    pub const fn has_succeeded(&self) -> bool {
+        matches!(self.code, Some(0))
+    }
+
+    pub const fn has_failed(&self) -> bool {
+        matches!(self.code, Some(3))
+    }
+
+    /// Returns whether the cluster has accepted the output of `init`, and the run has reached a verdict with it.
+    pub const fn needs_no_edit(&self) -> bool {
+        self.has_succeeded() || self.has_failed()
+    }
+}
+
+impl Subject<'_> {
+    /// Deploys and soaks the workload. The manifest and the report remain in `directory`.
+    pub fn soak(&self, kubectl: &Kubectl, plugin: &Path, directory: &Path) -> Result<Outcome> {
+        let Self { namespace, manifests, name, options } = *self;
+        let delete = |wait| kubectl.run(&["delete", "namespace", namespace, "--ignore-not-found", wait]);
+        delete("--wait=true")?;
+        kubectl.run(&["create", "namespace", namespace])?;
+        let inside = kubectl.with_namespace(namespace);
+        inside.apply(manifests)?;
+        let all = inside.run(&["get", "deployments,statefulsets", "--output=name"])?;
+        all.lines().try_for_each(|object| inside.run(&["rollout", "status", object, "--timeout=3m"]).map(drop))?;
+        let object = all.lines().find(|it| it.ends_with(&format!("/{name}")));
+        let object = object.with_context(|| format!("the file has no workload with the name {name}"))?;
+        let soak = |arguments: &[&str]| -> Result<Output> {
+            let mut command = Command::new(plugin);
+            command.args(arguments).args(["--namespace", namespace]).arg("--kubeconfig").arg(kubectl.kubeconfig());
+            command.output().context("failed to start the plugin")
+        };
+
+        let start = Instant::now();
+        let generated = soak(&[&["init", object], options].concat())?;
+        let hints = String::from_utf8_lossy(&generated.stderr);
+        ensure!(generated.status.success(), "kubectl soak init: {hints}");
+        let label = hints.lines().find_map(|line| line.trim().strip_prefix("kubectl label "));
+        let label = label.context("init printed no label")?.split(' ').take_while(|word| !word.is_empty());
+        kubectl.run(&["label"].into_iter().chain(label).collect::<Vec<_>>())?;
+        _ = fs::remove_dir_all(directory);
+        fs::create_dir_all(directory)?;
+        let file = directory.join("soak.yaml");
+        fs::write(&file, &generated.stdout)?;
+        kubectl.run(&["apply", "-f", &file.to_string_lossy()])?;
+        let code = soak(&["wait", name, "--timeout=40m", "--report", &directory.to_string_lossy()])?.status.code();
+        let seconds = start.elapsed().as_secs();
+
+        let report: Value =
+            serde_json::from_slice(&fs::read(directory.join("summary.json")).unwrap_or_default()).unwrap_or_default();
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let (verdict, first_sentence) = (text(&report["verdict"]["phase"]), text(&report["cause"]));
+        eprintln!("  {namespace}: {verdict} after {seconds} s: {first_sentence}");
+        delete("--wait=false")?;
+        Ok(Outcome { code, verdict, seconds, first_sentence })
+    }
+}
