@@ -63,6 +63,6 @@ fn find_end(
             is_open && is_running(id) && find_ledger(residues, id, resource).is_some()
         })
     };
-    let end = residues.faults.last()?.until + calm_time(fields) + margin;
+    let end = residues.faults.last()?.finished_at + calm_time(fields) + margin;
     (has_open_residue || has_open_growth()).then(|| reread_at.map_or(end, |at| at.max(end)))
 }

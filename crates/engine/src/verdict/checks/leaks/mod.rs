@@ -73,7 +73,13 @@ impl<'a> Measured<'a> {
 
     fn is_steady_leak(&self, finding: &Finding<'_>) -> bool {
         let is_exhausted = self.exhausted_by_faults().contains(&finding.inspection.id.as_str());
-        finding.judgment == Judgment::Leak && !finding.grows_only_with_faults(self.residues) && !is_exhausted
+        // A calm time that is long enough to prove a residue also shows that its steps are no steady growth.
+        let min_seconds = residues::min_calm_seconds(self.fields);
+        let ledger = residues::find_ledger(self.residues, &finding.inspection.id, &finding.series.resource);
+        let calm_growth = ledger.and_then(|ledger| ledger.calm.per_second(min_seconds));
+        let is_stepwise = finding.grows_only_with_faults(self.residues)
+            || calm_growth.is_some_and(|per_second| 3_600.0 * per_second < finding.trend.per_hour / 2.0);
+        finding.judgment == Judgment::Leak && !is_stepwise && !is_exhausted
     }
 
     fn findings(&self) -> Vec<Finding<'a>> {

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use super::{
     super::{describe::describe_place, judge::smallest_leak},
-    calm_time, releases,
+    calm_time, min_calm_seconds, releases,
 };
 use soak_api::{
     checkpoint::{Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
@@ -43,11 +43,10 @@ pub(in super::super) fn find<'a>(
     monitor: &PodLeaksMonitor,
     exhausted: &[&str],
 ) -> Vec<Found<'a>> {
-    let calm_seconds = calm_time(monitor).as_seconds_f64();
     let all = residues.ledgers.iter().flat_map(|ledger| ledger.residues.iter().map(move |it| (ledger, it)));
     let judge = |(ledger, residue): (&'a Ledger, &'a Residue)| {
         let is_exhausted = exhausted.contains(&ledger.inspection.as_str());
-        judge(ledger, residue, calm_seconds, is_exhausted && can_exhaust_memory(ledger, residue))
+        judge(ledger, residue, monitor, is_exhausted && can_exhaust_memory(ledger, residue))
     };
     let mut all: Vec<Found<'a>> = all.filter_map(judge).collect();
     let rank = |Found { ledger, evidence, .. }: &Found<'a>| {
@@ -105,13 +104,13 @@ fn find_amount(residue: &Residue, ordinary: f64, is_fatal: bool) -> Option<f64> 
     Some(amounts[1])
 }
 
-fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, calm_seconds: f64, is_fatal: bool) -> Option<Found<'a>> {
-    let ordinary = residue.calm.per_second(calm_seconds / 2.0).map(|rate| rate.max(0.0));
+fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor, is_fatal: bool) -> Option<Found<'a>> {
+    let ordinary = residue.calm.per_second(min_calm_seconds(monitor)).map(|rate| rate.max(0.0));
     let amount = find_amount(residue, ordinary.unwrap_or(0.0), is_fatal)?;
     let last = residue.rises.last()?;
     // After a fault of the network, a program opens new connections, which the next such fault closes again.
     let can_be_pool = residue.was_cleared && last.clients.is_none();
-    let has_stayed = residue.kept_seconds >= calm_seconds && !can_be_pool;
+    let has_stayed = residue.kept_seconds >= calm_time(monitor).as_seconds_f64() && !can_be_pool;
     let mut evidence = ResidueEvidence {
         step: residue.step.clone(),
         pod: ledger.pod.clone(),

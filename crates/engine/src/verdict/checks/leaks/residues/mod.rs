@@ -38,6 +38,11 @@ pub(super) fn calm_time(monitor: &PodLeaksMonitor) -> TimeDelta {
     monitor.residues.as_ref().and_then(|it| it.calm_time).unwrap_or(DEFAULT_CALM_TIME).as_chrono()
 }
 
+/// Returns the shortest time without faults that shows what ordinary requests leave.
+pub(super) fn min_calm_seconds(monitor: &PodLeaksMonitor) -> f64 {
+    calm_time(monitor).as_seconds_f64() / 2.0
+}
+
 /// Returns the ledger of a resource of a container, if that has had a fault.
 pub(super) fn find_ledger<'a>(residues: &'a Residues, inspection: &str, resource: &Resource) -> Option<&'a Ledger> {
     residues.ledgers.iter().find(|it| it.inspection == inspection && it.resource == *resource)

@@ -211,6 +211,21 @@ fn two_large_rises_explain_lack_of_memory() {
 }
 
 #[test]
+fn residue_is_no_steady_leak_after_short_calm_time() {
+    let program =
+        (BURST..FAULTS.len()).fold(Program::new(8), |it, fault| it.keeps(&Resource::Sockets, fault, |_| 200.0));
+    let mut soak = program.soak(1);
+    for readings in &mut soak.pods {
+        readings.retain(|reading| reading.at <= 1_000 * (start_of(0, 8) + 2 * INTERVAL));
+    }
+    expect(
+        &soak.judge(&world(&json!({"residues": {"calmTime": "8s"}}))),
+        Outcome::Failed,
+        &["200 sockets", "in a row"],
+    );
+}
+
+#[test]
 fn steady_leak_is_not_blamed_on_fault() {
     let world = searching();
     for (resource, per_request) in [(Resource::Heap, 400.0), (Resource::Heap, 16.0 * KIB), (Resource::Sockets, 0.1)] {
