@@ -2,6 +2,7 @@
 
 use std::{
     env, fs,
+    num::NonZeroUsize,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Instant,
@@ -75,8 +76,11 @@ fn needs_cluster(name: &str) -> bool {
 pub struct Options {
     /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
-    /// Pairs in `bugs`, such as `psycopg-pool`. Defaults to all.
+    /// Pairs in `bugs`, such as `psycopg-pool`, or variants, such as `psycopg-pool-fixed`. Defaults to all.
     pairs: Vec<String>,
+    /// Number of soaks at the same time in `bugs`. With too many, the machine answers too slowly for healthy services.
+    #[arg(long, default_value = "3")]
+    at_once: NonZeroUsize,
     /// Faults of `init` in `first-soak`, such as `all`.
     #[arg(long, value_name = "LIST")]
     faults: Option<String>,
@@ -183,7 +187,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         (first_soak::NAME, Some(cluster)) => {
             return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref());
         }
-        (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs),
+        (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.at_once),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),

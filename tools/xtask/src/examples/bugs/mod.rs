@@ -6,7 +6,9 @@ mod images;
 mod pair;
 
 use std::{
+    collections::BTreeSet,
     fs,
+    num::NonZeroUsize,
     panic::resume_unwind,
     path::{Path, PathBuf},
     thread,
@@ -29,8 +31,7 @@ use pair::{Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
-/// Number of soaks at the same time. With more, two cores answer too slowly for the fixed variants.
-const AT_ONCE: usize = 3;
+
 /// Time between two starts. Services that restart together lose requests on a small machine.
 const STAGGER: Duration = Duration::from_secs(30);
 /// Pair whose broken variant takes a whole core, so that it runs alone.
@@ -52,14 +53,17 @@ struct Bench {
     result_file: String,
 }
 
-/// Soaks all pairs, or those with some names, and returns the figures. It skips each variant that has a result from the same programs.
-pub fn run(cluster: &Running, names: &[String]) -> Result<Value> {
-    let mut pairs = Pair::read_all()?;
-    let known: Vec<String> = pairs.iter().map(|pair| pair.name.clone()).collect();
+/// Soaks all pairs, or the pairs and variants with some names, and returns the figures. It skips each variant that has a result from
+/// the same programs.
+pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result<Value> {
+    let pairs = Pair::read_all()?;
+    let cases = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Case { pair, variant }));
+    let mut cases: Vec<Case<'_>> = cases.collect();
     for name in names {
-        ensure!(known.contains(name), "pair {name} does not exist; must be one of {}", known.join(", "));
+        let known = || pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(", ");
+        ensure!(cases.iter().any(|it| it.has_name(name)), "pair {name} does not exist; must be one of {}", known());
     }
-    pairs.retain(|pair| names.is_empty() || names.contains(&pair.name));
+    cases.retain(|case| names.is_empty() || names.iter().any(|name| case.has_name(name)));
     let (operator, plugin) = (workspace::binary("soak-operator")?, workspace::binary("kubectl-soak")?);
     let digest = Sha256::new().chain_update(fs::read(operator)?).chain_update(fs::read(&plugin)?).finalize();
     let bench = Bench {
@@ -68,11 +72,9 @@ pub fn run(cluster: &Running, names: &[String]) -> Result<Value> {
         directory: workspace::target().join("bench-bugs"),
         result_file: format!("result-{}.json", hexadecimal(&digest[..6])),
     };
-    let cases = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Case { pair, variant }));
-    let cases: Vec<Case<'_>> = cases.collect();
     let open: Vec<Case<'_>> = cases.iter().copied().filter(|case| bench.read_result(*case).is_none()).collect();
     if !open.is_empty() {
-        bench.soak_all(cluster, open)?;
+        bench.soak_all(cluster, open, at_once)?;
     }
     eprintln!("  reports: {}", bench.directory.join("PAIR-VARIANT/report.html").display());
     Ok(figures(&cases.into_iter().filter_map(|case| Some((case, bench.read_result(case)?))).collect::<Vec<_>>()))
@@ -81,6 +83,10 @@ pub fn run(cluster: &Running, names: &[String]) -> Result<Value> {
 impl Case<'_> {
     fn name(self) -> String {
         format!("{}-{}", self.pair.name, self.variant.name())
+    }
+
+    fn has_name(self, name: &str) -> bool {
+        name == self.pair.name || name == self.name()
     }
 
     fn is_right(self, outcome: &Outcome) -> bool {
@@ -100,13 +106,13 @@ impl Bench {
         serde_json::from_slice(&fs::read(self.directory_of(case).join(&self.result_file)).ok()?).ok()
     }
 
-    fn soak_all(&self, cluster: &Running, cases: Vec<Case<'_>>) -> Result<()> {
+    fn soak_all(&self, cluster: &Running, cases: Vec<Case<'_>>, at_once: NonZeroUsize) -> Result<()> {
         cluster.load_image(&operator_image::for_tests()?)?;
         let operator =
             Operator::start(&self.kubectl, &self.directory.join("operator.log"), &[operator_image::option()])?;
         let (alone, others): (Vec<_>, Vec<_>) =
             cases.into_iter().partition(|case| case.pair.name == SPINS && case.variant == Variant::Broken);
-        for group in others.chunks(AT_ONCE).chain(alone.chunks(1)) {
+        for group in others.chunks(at_once.get()).chain(alone.chunks(1)) {
             // A build would starve the pods of a soak.
             for case in group {
                 images::build(case.pair, case.variant)?.iter().try_for_each(|image| load_once(cluster, image))?;
@@ -149,7 +155,7 @@ fn figures(results: &[(Case<'_>, Outcome)]) -> Value {
     let run = |(Case { pair, variant }, it): &(Case<'_>, Outcome)| json!({"pair": pair.name, "variant": variant.name(), "verdict": it.verdict, "seconds": it.seconds, "firstSentence": it.first_sentence});
     json!({
         "bench": NAME,
-        "pairs": results.len() / Variant::BOTH.len(),
+        "pairs": results.iter().map(|(case, _)| &case.pair.name).collect::<BTreeSet<_>>().len(),
         "brokenFound": right(Variant::Broken),
         "fixedSucceeded": right(Variant::Fixed),
         "manualEdits": results.iter().filter(|(_, outcome)| !outcome.needs_no_edit()).count(),
