@@ -1383,6 +1383,8 @@ spec:
                               duration:
                                 maxLength: 32
                                 type: string
+                              pauseLoads:
+                                type: boolean
                             required:
                             - duration
                             type: object
@@ -1792,6 +1794,8 @@ spec:
                         duration:
                           maxLength: 32
                           type: string
+                        pauseLoads:
+                          type: boolean
                       required:
                       - duration
                       type: object
@@ -2012,6 +2016,25 @@ spec:
                           - reason
                           - until
                           type: object
+                        comparedWith:
+                          description: Phases with which the phase in `during` is compared. `min` and `max` are then the allowed change, and `max` defaults to `20%`.
+                          nullable: true
+                          properties:
+                            minDifference:
+                              description: Largest difference that fails nothing, such as `50ms`. Defaults to 5ms for latencies, to 16Mi for sizes, and otherwise to 0.
+                              x-kubernetes-preserve-unknown-fields: true
+                            phases:
+                              description: Names of 1 to 3 phases. With two, their difference shows the noise.
+                              items:
+                                maxLength: 100
+                                minLength: 1
+                                type: string
+                              maxItems: 3
+                              minItems: 1
+                              type: array
+                          required:
+                          - phases
+                          type: object
                         during:
                           description: Time whose samples count. Only for loads and monitors. Defaults to all time.
                           nullable: true
@@ -2040,12 +2063,12 @@ spec:
                           description: Largest allowed value, in the same format as `min`.
                           x-kubernetes-preserve-unknown-fields: true
                         metric:
-                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests: `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.'
+                          description: 'Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. CPU time of all pods of a `podLeaks` monitor for each request: `monitors.NAME.cpuPerRequest`. Outcomes of cycles: `cycles`. Outcomes of requests: `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.'
                           maxLength: 200
                           minLength: 1
                           type: string
                         min:
-                          description: Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
+                          description: Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. Without `comparedWith`, at least one of `min` and `max` is required.
                           x-kubernetes-preserve-unknown-fields: true
                         minSamples:
                           description: Number of samples below which the check is inconclusive. The default depends on the statistic, such as 100 for `P99`.
@@ -3203,6 +3226,9 @@ spec:
                           items:
                             description: Request of the built-in generator.
                             properties:
+                              allowClientErrors:
+                                description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if all requests do.
+                                type: boolean
                               body:
                                 description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
                                 maxLength: 65536
@@ -4305,6 +4331,12 @@ spec:
                             type: string
                           maxItems: 16
                           type: array
+                        image:
+                          description: Image whose containers are judged, such as that of a new release. Others are only measured. Defaults to all images.
+                          maxLength: 1024
+                          minLength: 1
+                          nullable: true
+                          type: string
                         namespace:
                           description: Namespace of the pods. Defaults to the namespace of the run.
                           maxLength: 1024
@@ -4316,6 +4348,9 @@ spec:
                           minimum: 1.0
                           nullable: true
                           type: integer
+                        profileCpu:
+                          description: Whether to take a CPU profile of 4 seconds now and then, from Go and Node.js. A check that compares the CPU per request of phases then names the function that needs more. Has the same requirements as forced collections.
+                          type: boolean
                         residues:
                           description: Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
                           nullable: true
@@ -6314,6 +6349,9 @@ spec:
                                     items:
                                       description: Request of the built-in generator.
                                       properties:
+                                        allowClientErrors:
+                                          description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if all requests do.
+                                          type: boolean
                                         body:
                                           description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
                                           maxLength: 65536
@@ -7789,6 +7827,8 @@ spec:
                                     duration:
                                       maxLength: 32
                                       type: string
+                                    pauseLoads:
+                                      type: boolean
                                   required:
                                   - duration
                                   type: object
@@ -8253,6 +8293,9 @@ spec:
                                 description: Time to wait, such as `30s`.
                                 maxLength: 32
                                 type: string
+                              pauseLoads:
+                                description: Whether the loads pause meanwhile, so that `podLeaks` monitors can find a container that spins. While a container stays busy, the step lasts up to a minute.
+                                type: boolean
                             required:
                             - duration
                             type: object
@@ -9855,6 +9898,8 @@ spec:
                               duration:
                                 maxLength: 32
                                 type: string
+                              pauseLoads:
+                                type: boolean
                             required:
                             - duration
                             type: object
@@ -10264,6 +10309,8 @@ spec:
                         duration:
                           maxLength: 32
                           type: string
+                        pauseLoads:
+                          type: boolean
                       required:
                       - duration
                       type: object

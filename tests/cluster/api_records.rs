@@ -49,6 +49,7 @@ fn record(run: &RunRef, cycle: u32, log: &str) -> CycleRecord {
     };
     let section = SectionStatus {
         loads: None,
+        cpu: std::collections::BTreeMap::new(),
         section: SectionKind::Cycle,
         cycle,
         started_at: now,

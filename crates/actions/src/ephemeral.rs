@@ -115,7 +115,12 @@ impl<'a> Target<'a> {
     }
 
     pub(crate) fn memory_limit(&self) -> Option<f64> {
-        let limit = |resources: &ResourceRequirements| parse_quantity(&resources.limits.as_ref()?.get("memory")?.0);
+        self.limit("memory")
+    }
+
+    /// Returns the limit of a resource of the container, or else of its pod.
+    pub(crate) fn limit(&self, resource: &str) -> Option<f64> {
+        let limit = |resources: &ResourceRequirements| parse_quantity(&resources.limits.as_ref()?.get(resource)?.0);
         self.spec.resources.iter().chain(&self.pod_spec.resources).find_map(limit)
     }
 

@@ -79,7 +79,11 @@ impl Unit {
     /// Returns the unit in which the name of an output or a monitor ends, such as `activeSeconds`, `lag-ms` or `heapKiloBytes`. A rate such
     /// as `requestsPerSec` has none.
     pub fn from_name(name: &str) -> Self {
-        match MetricName::parse(name).figure() {
+        let metric = MetricName::parse(name);
+        if matches!(metric, MetricName::Monitor { resource: Some(crate::checkpoint::CpuCost::RESOURCE), .. }) {
+            return Self::Seconds;
+        }
+        match metric.figure() {
             Some(RequestFigure::Latency) => return Self::Seconds,
             Some(RequestFigure::FailureRate) => return Self::Fraction,
             _ => {}

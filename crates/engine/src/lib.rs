@@ -117,6 +117,8 @@ struct Context<'a> {
     evaluated_conditions: usize,
     /// State of the loads, as their steps and conditions see it.
     loads: loads::View,
+    /// Whether a `sleep` step that pauses the loads must continue.
+    prolongs_pause: bool,
 }
 
 impl<'a> Context<'a> {
@@ -130,6 +132,7 @@ impl<'a> Context<'a> {
             output_bytes: 0,
             evaluated_conditions: 0,
             loads: loads::View::default(),
+            prolongs_pause: false,
         }
     }
 

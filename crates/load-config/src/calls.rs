@@ -70,6 +70,7 @@ pub struct HttpRequest {
     pub head: Head,
     pub body: Part<Bytes>,
     pub expected_status: Vec<u16>,
+    pub allows_client_errors: bool,
     pub body_contains: Option<Finder<'static>>,
 }
 
@@ -97,6 +98,7 @@ impl HttpRequest {
             head,
             body: if template.is_constant() { Part::Constant(body.clone().into()) } else { Part::Varying(template) },
             expected_status: expected_status.clone(),
+            allows_client_errors: request.allows_client_errors,
             body_contains: body_contains.as_ref().map(|text| Finder::new(text).into_owned()),
         };
         Ok((origin, call))

@@ -190,6 +190,7 @@ pub struct Request {
     pub body: String,
     /// Statuses with which the request succeeds. If empty, those below 400, or `OK` for gRPC.
     pub expected_status: Vec<u16>,
+    pub allows_client_errors: bool,
     pub body_contains: Option<String>,
 }
 

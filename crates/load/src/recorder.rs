@@ -81,9 +81,9 @@ impl Recorder {
         self.0.state.borrow().tick.totals.failures > 0
     }
 
-    /// Marks a successful request that was just recorded as a redirect.
-    pub fn mark_redirect(&self, name: &str) {
-        self.0.state.borrow_mut().tick.requests.get_mut(name).into_iter().for_each(|tally| tally.redirects += 1);
+    /// Changes the tally of a request that was just recorded.
+    pub fn mark(&self, name: &str, change: impl FnMut(&mut soak_analysis::load::Tally)) {
+        self.0.state.borrow_mut().tick.requests.get_mut(name).into_iter().for_each(change);
     }
 
     /// Records a request that has ended.

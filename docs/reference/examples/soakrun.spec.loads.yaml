@@ -15,6 +15,7 @@ loads:
           body: '{"id": "$(id)", "number": $(number), "color": "$(color)"}'
           headers: [{name: X-Source, value: soak}]
           expectedStatus: [201, 409]
+          allowClientErrors: true
       variables:
         - {name: page, random: {min: 1, max: 20}}
         - {name: id, uuid: true}

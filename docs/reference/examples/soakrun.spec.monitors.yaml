@@ -22,6 +22,8 @@ monitors:
       selector: {matchLabels: {app: shop}}
       container: web
       forceCollections: true
+      profileCpu: true
+      image: registry.example/shop:1.43
       pprofPort: 6060
       gauges: {port: 8080, path: /metrics, names: [shop_open_carts]}
       residues: {calmTime: 2m}

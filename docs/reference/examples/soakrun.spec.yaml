@@ -29,6 +29,7 @@ spec:
       - {name: calm, metric: monitors.pods, statistic: FailureRate, during: {faults: None}, max: 0%}
       - {name: elsewhere, metric: monitors.pods, statistic: FailureRate, outside: {phase: switch, injection: kill-pod}, max: 0%}
       - {name: errors, metric: loads.shop, statistic: FailureRate, outside: {phases: [switch, outage]}, max: 0%}
+      - {name: release, metric: loads.shop.latency, statistic: P95, during: {phase: outage}, comparedWith: {phases: [switch], minDifference: 50ms}, max: 30%}
       - name: slower
         metric: phases.switch
         statistic: Change

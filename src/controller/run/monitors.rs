@@ -161,12 +161,16 @@ pub fn section_samples(
         }
         let observation = observations.get(&monitor.name);
         let collections = observation.iter().flat_map(|it| &it.inspections.collections);
+        let profilings = observation.iter().flat_map(|it| &it.inspections.profilings);
+        let starvations = observation.iter().flat_map(|it| &it.inspections.starvations);
         let stored = status.monitors().iter().filter(|it| it.name == monitor.name);
         let waits = stored.flat_map(|it| &it.residues).flat_map(|it| &it.waits);
         let details = MonitorRecord {
             waits: waits.filter(|it| it.at >= section.started_at).cloned().collect(),
             lines: observation.map(|it| it.lines.until(until)).unwrap_or_default(),
             collections: collections.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
+            profilings: profilings.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
+            starvations: starvations.filter(|it| it.from.timestamp_millis() <= until).cloned().collect(),
             ..MonitorRecord::default()
         };
         (series, pods, details)
@@ -182,7 +186,9 @@ pub fn run_samples(
     monitor_records(plan, status, |monitor| {
         let (series, pods) = monitor::samples(monitor, status, observations);
         let observation = observations.get(&monitor.name);
+        let stored = status.monitors().iter().find(|it| it.name == monitor.name);
         let details = MonitorRecord {
+            phases: stored.map(|it| it.phases.clone()).unwrap_or_default(),
             lines: observation.map(|it| it.lines.first.clone()).unwrap_or_default(),
             inspections: soak_engine::inspections(monitor, status, observation).iter().map(Into::into).collect(),
             ..MonitorRecord::default()

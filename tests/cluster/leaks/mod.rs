@@ -1,5 +1,6 @@
 //! A `podLeaks` monitor inspects a Go server whose image has no shell, under the restricted Pod Security Standard.
 
+mod cpu;
 mod residues;
 mod runtimes;
 

@@ -74,6 +74,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
     };
     CycleRecord {
         loads: Vec::new(),
+        cpu: std::collections::BTreeMap::new(),
         schema: CycleSchema::V1,
         run: run.clone(),
         section: SectionKind::Cycle,

@@ -84,6 +84,12 @@ pub struct Tally {
     /// Number of successful requests of the built-in generator that got a redirect, and have no `expectedStatus`.
     #[serde(skip_serializing_if = "is_default")]
     pub redirects: u64,
+    /// Number of requests that have succeeded only because of `allowClientErrors`.
+    #[serde(rename = "clientErrors", skip_serializing_if = "is_default")]
+    pub client_errors: u64,
+    /// Number of those whose status was 401 or 403.
+    #[serde(skip_serializing_if = "is_default")]
+    pub denied: u64,
     /// Number of failed requests by cause.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, u64>,
@@ -110,6 +116,8 @@ impl Tally {
         self.requests = self.requests.saturating_add(other.requests);
         self.failures = self.failures.saturating_add(other.failures);
         self.redirects = self.redirects.saturating_add(other.redirects);
+        self.client_errors = self.client_errors.saturating_add(other.client_errors);
+        self.denied = self.denied.saturating_add(other.denied);
         self.succeeded.merge(&other.succeeded);
         self.failed.merge(&other.failed);
         other.causes.iter().for_each(|(cause, count)| self.add_cause(cause, *count));
@@ -126,6 +134,11 @@ impl Tally {
         let mut sum = Self::default();
         tallies.into_iter().for_each(|tally| sum.merge(tally));
         sum
+    }
+
+    /// Returns whether each successful request got a status from 400 to 499.
+    pub const fn has_only_client_errors(&self) -> bool {
+        self.client_errors > 0 && self.client_errors >= self.successes()
     }
 
     /// Returns the number of successful requests.

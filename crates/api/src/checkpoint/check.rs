@@ -82,6 +82,21 @@ pub struct Evidence {
     pub accepted: bool,
     /// Result of the search for leaks. Only set for the check of a `podLeaks` monitor.
     pub leak: Option<Box<LeakEvidence>>,
+    /// Values of the phase that is judged, and then of those in `comparedWith`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub compared_phases: Vec<ComparedPhase>,
+    /// Whether the value is the CPU that a container has used while the loads were paused, in cores.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_idle_cpu: bool,
+}
+
+/// Value of a statistic during one phase.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct ComparedPhase {
+    /// Name of the phase.
+    pub phase: String,
+    /// Value of the statistic.
+    pub value: f64,
 }
 
 impl Evidence {

@@ -309,6 +309,12 @@ pub struct Inspection {
     pub usual_pods: u32,
     /// Duration of the latest forced collection in milliseconds.
     pub pause_milliseconds: u32,
+    /// CPU limit of the container in cores.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cpu_limit: Option<f64>,
+    /// Whether the container has another image than the one that the monitor judges.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_exempt: bool,
     /// Latest series of each resource, in the order of the resources.
     #[serde(rename = "profiles")]
     pub all_series: Vec<ResourceSeries>,

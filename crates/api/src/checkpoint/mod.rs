@@ -23,6 +23,7 @@ use crate::{
 mod cause;
 mod check;
 mod cluster;
+mod cpu;
 pub(crate) mod encoding;
 mod inspection;
 mod load;
@@ -37,10 +38,11 @@ mod signal;
 
 pub use cause::Cause;
 pub use check::{
-    BaselineData, CheckResult, CheckStatus, ChecksState, Episode, Evidence, Origin, OutputCycles, ProvisionalSamples,
-    TimeRange, TimedSamples, quantity_name,
+    BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, Origin, OutputCycles,
+    ProvisionalSamples, TimeRange, TimedSamples, quantity_name,
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
+pub use cpu::{CpuCost, CpuProfile, CpuSample, FunctionTime, IdleCpu, IdleState, PhaseCpu, Starvation};
 pub use encoding::{CheckpointError, LATEST_VERSION};
 pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Resource, ResourceSeries, Runtime, Site, Track};
 pub use load::{

@@ -127,6 +127,13 @@ pub struct MonitorStatus {
     /// Effect of faults on the pods of a `podLeaks` monitor. Set when the first fault starts.
     #[schemars(skip)]
     pub residues: Option<Box<super::Residues>>,
+    /// CPU of the pods of a `podLeaks` monitor in the phases that are compared or profiled.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub phases: Vec<super::PhaseCpu>,
+    /// Worst container of a `podLeaks` monitor while the loads were paused.
+    #[schemars(skip)]
+    pub idle: Option<super::IdleCpu>,
 }
 
 /// State of all monitors.

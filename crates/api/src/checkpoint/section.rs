@@ -371,6 +371,9 @@ pub struct SectionStatus {
     pub finished_at: Option<DateTime<Utc>>,
     /// Results of the loads. Set when the workers have reported the end of the section.
     pub loads: Option<Vec<LoadRecord>>,
+    /// CPU time of the pods of each `podLeaks` monitor under load.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cpu: BTreeMap<String, super::CpuCost>,
 }
 
 fn outputs_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

@@ -215,6 +215,7 @@ fn forget_samples(monitor: &mut MonitorRecord) {
     monitor.series.clear();
     monitor.inspections.truncate(1);
     monitor.collections.clear();
+    monitor.profilings.clear();
     monitor.waits.truncate(1);
 }
 

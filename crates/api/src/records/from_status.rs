@@ -34,8 +34,18 @@ impl CycleRecord {
         environment: &Environment,
     ) -> Self {
         // The pattern has all fields, so that a new field of the status doesn't compile until it is handled here.
-        let SectionStatus { section, cycle, started_at, deadline: _, phases, outcome, failure, finished_at, loads } =
-            status;
+        let SectionStatus {
+            section,
+            cycle,
+            started_at,
+            deadline: _,
+            phases,
+            outcome,
+            failure,
+            finished_at,
+            loads,
+            cpu,
+        } = status;
         let mut record = Self {
             schema: CycleSchema::V1,
             run: run.clone(),
@@ -55,6 +65,7 @@ impl CycleRecord {
             alerts: Vec::new(),
             monitors: Vec::new(),
             loads: loads.clone().unwrap_or_default(),
+            cpu: cpu.clone(),
         };
         for phase in &mut record.phases {
             for step in phase.steps.iter_mut().filter(|step| step.state == StepState::Failed) {

@@ -72,6 +72,18 @@ pub struct Collection {
     pub milliseconds: u32,
 }
 
+/// Time in which an inspector has taken a CPU profile.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Profiling {
+    /// Name of the pod.
+    pub pod: String,
+    /// Start of the profile.
+    pub at: DateTime<Utc>,
+    /// Duration of the profile.
+    pub milliseconds: u32,
+}
+
 impl From<&Inspection> for InspectionRecord {
     fn from(inspection: &Inspection) -> Self {
         let site = |Site { name, stack, track, .. }: &Site| SiteRecord {

@@ -64,6 +64,9 @@ pub struct RequestsRecord {
     /// Number of failed requests by cause, such as `Timeout` or `HTTP503`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, u64>,
+    /// Number of requests that have succeeded only because of `allowClientErrors`.
+    #[serde(rename = "clientErrors", skip_serializing_if = "is_zero")]
+    pub client_errors: u64,
     /// Distribution of the latency.
     #[serde(skip_serializing_if = "Histogram::is_empty")]
     pub latency: Histogram,
@@ -71,8 +74,18 @@ pub struct RequestsRecord {
 
 impl From<&Tally> for RequestsRecord {
     fn from(tally: &Tally) -> Self {
-        Self { figures: tally.into(), causes: tally.causes.clone(), latency: tally.latency() }
+        Self {
+            figures: tally.into(),
+            causes: tally.causes.clone(),
+            client_errors: tally.client_errors,
+            latency: tally.latency(),
+        }
     }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// Effect of a fault on the requests of a load. Percentiles are within 7 %.

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use super::{CycleRecord, LoadRecord, PhaseRecord, StepRecord};
 use crate::{
     MetricName, Reason, RequestFigure,
-    checkpoint::{Outcome, OutputValue},
+    checkpoint::{CpuCost, Outcome, OutputValue},
     outages,
-    spec::{load::MAX_LOADS, step::InjectStep},
+    spec::{load::MAX_LOADS, monitor::MAX_USAGE_MONITORS, step::InjectStep},
     text::cut,
 };
 use soak_analysis::load::MAX_NAMES;
@@ -52,7 +52,8 @@ impl MetricValues {
 }
 
 impl CycleRecord {
-    /// Returns the duration of the cycle and of each phase if they succeeded, the outputs of the steps that ran, and the results of the loads.
+    /// Returns the duration of the cycle and of each phase if they succeeded, the outputs of the steps that ran, the results of the loads, and the
+    /// CPU time for each request.
     ///
     /// A duration that a suspension has delayed doesn't count. A cycle whose fault had no effect has no measurements, because the values of an
     /// unaffected system would hide those under the fault.
@@ -74,6 +75,10 @@ impl CycleRecord {
         let steps = self.phases.iter().flat_map(|phase| &phase.steps);
         steps.filter(|step| step.state.has_run()).for_each(|step| all.add_outputs(step));
         self.loads.iter().take(MAX_LOADS).for_each(|load| all.add_load(load));
+        for (monitor, cost) in self.cpu.iter().take(MAX_USAGE_MONITORS) {
+            let metric = MetricName::resource(&cut(monitor, MAX_NAME_BYTES), CpuCost::RESOURCE).to_string();
+            all.entry(metric).values.extend(cost.per_request().map(|seconds| (seconds, 1)));
+        }
         all.list
     }
 }

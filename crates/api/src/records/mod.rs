@@ -35,7 +35,7 @@ pub use entry_causes::EntryCauses;
 pub use evidence::{EventRecord, EvidenceRecord, MatchedLine, PodContainerRecord, PodRecord};
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
-pub use inspection::{Collection, InspectionRecord, ProfileRecord, SiteRecord};
+pub use inspection::{Collection, InspectionRecord, ProfileRecord, Profiling, SiteRecord};
 pub use load::{FaultImpact, Figures, LoadRecord, PointRecord, RequestsRecord};
 pub use meaning::{NO_WORK, WORKING_SET, describe_untested, find_untested, only_watches};
 pub use measurements::MetricValues;

@@ -6,9 +6,9 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Collection, InspectionRecord, MatchedLine};
+use super::{Collection, InspectionRecord, MatchedLine, Profiling};
 use crate::{
-    checkpoint::{Alert, AlertState, PodUsage, Waits},
+    checkpoint::{Alert, AlertState, PhaseCpu, PodUsage, Starvation, Waits},
     spec::monitor::{AlertPolicy, MonitorKind, Severity},
 };
 use soak_analysis::{Bucket, Series};
@@ -158,6 +158,15 @@ pub struct MonitorRecord {
     /// Up to 256 garbage collections that a `podLeaks` monitor has forced. Only in the records of sections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub collections: Vec<Collection>,
+    /// Up to 256 CPU profiles that a `podLeaks` monitor has taken. Only in the records of sections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub profilings: Vec<Profiling>,
+    /// Up to 64 times in which a container of a `podLeaks` monitor lacked CPU. Only in the records of sections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub starvations: Vec<Starvation>,
+    /// CPU of the pods of a `podLeaks` monitor in up to 8 phases that are compared or profiled. Only in the summary.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub phases: Vec<PhaseCpu>,
     /// Places at which up to two pods of a `podLeaks` monitor waited when a load failed to recover. Only in the records of sections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<Waits>,

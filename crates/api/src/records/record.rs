@@ -310,6 +310,9 @@ pub struct CycleRecord {
     /// Results of the loads during the section.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loads: Vec<LoadRecord>,
+    /// CPU time of the pods of each `podLeaks` monitor under load.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cpu: BTreeMap<String, crate::checkpoint::CpuCost>,
 }
 
 impl CycleRecord {

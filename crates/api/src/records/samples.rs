@@ -108,6 +108,7 @@ pub fn section() -> SectionStatus {
     };
     SectionStatus {
         loads: None,
+        cpu: std::collections::BTreeMap::new(),
         section: SectionKind::Cycle,
         cycle: 12,
         started_at: at(-20),

@@ -16,6 +16,8 @@ use crate::{
 pub const MAX_CHECKS: usize = 32;
 /// Maximum number of items in `notTested`.
 pub const MAX_NOT_TESTED: usize = 8;
+/// Maximum number of phases with which a check compares its own.
+pub const MAX_COMPARED_PHASES: usize = 3;
 /// Maximum number of coverage conditions per run.
 pub const MAX_COVERAGE: usize = 16;
 
@@ -67,7 +69,8 @@ pub struct Check {
     pub name: String,
     /// Name of the metric. Durations: `cycle`, `phases.NAME`, or `phases.*` for each phase. Outputs: `steps.NAME.outputs.OUTPUT`, or
     /// `steps.NAME/*.outputs.OUTPUT` for those of all steps of a parallel group or of `forEach` together. Samples
-    /// of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. Outcomes of cycles: `cycles`. Outcomes of requests:
+    /// of a monitor: `monitors.NAME`, and for `podUsage` and `podLeaks` also `monitors.NAME.RESOURCE`. CPU time of all pods of a `podLeaks`
+    /// monitor for each request: `monitors.NAME.cpuPerRequest`. Outcomes of cycles: `cycles`. Outcomes of requests:
     /// `loads.NAME` or `loads.NAME.requests.REQUEST`, and with `.latency` their latencies. With `.rate` or `.failureRate`, one value per cycle.
     #[schemars(length(min = 1, max = 200))]
     pub metric: String,
@@ -85,10 +88,12 @@ pub struct Check {
     pub during: Option<During>,
     /// Time whose samples don't count. Only for loads and monitors.
     pub outside: Option<Outside>,
+    /// Phases with which the phase in `during` is compared. `min` and `max` are then the allowed change, and `max` defaults to `20%`.
+    pub compared_with: Option<ComparedWith>,
     /// Unit of the samples of an output or a monitor, such as `Milliseconds`, `Mebibytes`, `Percent` (0 to 100) or `Fraction` (0 to 1).
     /// Defaults to the unit in which the name of the metric ends.
     pub unit: Option<Unit>,
-    /// Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. At least one of `min` and `max` is required.
+    /// Smallest allowed value, such as `100`, `2s`, `10Mi` or `5%`. Without `comparedWith`, at least one of `min` and `max` is required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::anything")]
     pub min: Option<Value>,
@@ -101,6 +106,19 @@ pub struct Check {
     pub min_samples: Option<u32>,
     /// Known regression, for which other thresholds apply until a date.
     pub accept: Option<AcceptedRegression>,
+}
+
+/// Other phases of the same run. A check fails if its phase is worse than each of them, by more than twice their difference.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ComparedWith {
+    /// Names of 1 to 3 phases. With two, their difference shows the noise.
+    #[schemars(length(min = 1, max = MAX_COMPARED_PHASES), inner(length(min = 1, max = 100)))]
+    pub phases: Vec<String>,
+    /// Largest difference that fails nothing, such as `50ms`. Defaults to 5ms for latencies, to 16Mi for sizes, and otherwise to 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::anything")]
+    pub min_difference: Option<Value>,
 }
 
 /// Time in which all of the given conditions hold. A fault includes its recovery.

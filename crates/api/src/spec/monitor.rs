@@ -174,6 +174,13 @@ pub struct PodLeaksMonitor {
     /// For this, the inspector sends `SIGQUIT` to a JVM and `SIGUSR1` to Node.js. Requires the label that allows injections in the namespace.
     /// Defaults to true.
     pub force_collections: Option<bool>,
+    /// Whether to take a CPU profile of 4 seconds now and then, from Go and Node.js. A check that compares the CPU per request of phases
+    /// then names the function that needs more. Has the same requirements as forced collections.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub profile_cpu: bool,
+    /// Image whose containers are judged, such as that of a new release. Others are only measured. Defaults to all images.
+    #[schemars(length(min = 1, max = 1024))]
+    pub image: Option<String>,
     /// Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
     #[schemars(range(min = 1))]
     pub pprof_port: Option<u16>,

@@ -400,6 +400,7 @@ mod tests {
             started_at: Some(at),
             current_section: Some(SectionStatus {
                 loads: None,
+                cpu: std::collections::BTreeMap::new(),
                 section: SectionKind::Cycle,
                 cycle: 3,
                 started_at: at,

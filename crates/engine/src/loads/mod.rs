@@ -65,7 +65,7 @@ impl View {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Demand {
     Send,
-    /// The run is suspended.
+    /// The run is suspended, or a step pauses the loads.
     Pause,
     Stop,
 }
@@ -215,7 +215,8 @@ fn advance_load<'a>(
 
 /// Returns what the run wants from a load, and the key of its step while that is live.
 fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepKey>, Demand) {
-    let send = if status.suspended_at.is_some() { Demand::Pause } else { Demand::Send };
+    let is_paused = status.suspended_at.is_some() || find_pause(plan, status).is_some();
+    let send = if is_paused { Demand::Pause } else { Demand::Send };
     if plan.run_loads.iter().any(|step| step.path == load.name) {
         let is_over = status.termination.is_some() || status.load(&load.name).is_some_and(|load| load.is_over);
         return (None, if status.setup_completed && !is_over { send } else { Demand::Stop });
@@ -229,6 +230,16 @@ fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepK
         Some((Some(key), if step.state == StepState::Active { send } else { Demand::Stop }))
     };
     find_step().unwrap_or((None, Demand::Stop))
+}
+
+/// Returns the start and the duration of an active step that pauses the loads.
+pub(crate) fn find_pause(plan: &Plan, status: &RunState) -> Option<(DateTime<Utc>, soak_api::Duration)> {
+    let section = status.current_section.as_ref().filter(|_| !status.loads.is_empty())?;
+    let phase = section.phases.last()?;
+    phase.steps.iter().filter(|step| step.state == StepState::Active).find_map(|step| {
+        let action = &plan.step(section.section, &phase.name, &step.name)?.action;
+        step.started_at.zip(action.pause()).filter(|_| action.pauses_loads())
+    })
 }
 
 fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {

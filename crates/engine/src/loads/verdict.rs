@@ -79,6 +79,10 @@ fn find_obstacle(plan: &LoadPlan, load: &LoadStatus) -> Option<String> {
             percent(plan.min_share)
         ));
     }
+    let Tally { requests, denied, .. } = load.totals.total();
+    if denied > requests / 2 {
+        return Some(format!("{denied} of {requests} requests got a 401 or a 403, so check the credentials"));
+    }
     (unanswered > 0.5).then(|| format!("the script got no response for {} of its time", percent(unanswered)))
 }
 
@@ -92,7 +96,7 @@ fn describe_total(load: &LoadStatus) -> String {
     format!("{} of {} requests failed{frequent}", total.failures, total.requests)
 }
 
-/// Names the requests that mostly fail or mostly are redirected. A rare one hardly changes the total.
+/// Names the requests that mostly fail, are rejected or are redirected. A rare one hardly changes the total.
 fn name_requests(load: &LoadStatus) -> Vec<String> {
     let named = || load.totals.requests.iter().filter(|(name, _)| ![OTHER, SCRIPT].contains(&name.as_str()));
     let describe = |count: fn(&Tally) -> u64, what: &'static str| {
@@ -100,7 +104,11 @@ fn name_requests(load: &LoadStatus) -> Vec<String> {
         affected.map(move |(name, tally)| format!("{} of {} calls of {name} {what}", count(tally), tally.requests))
     };
     let redirected = describe(|tally| tally.redirects, "were redirects (set expectedStatus if that is right)");
-    describe(|tally| tally.failures, "failed").chain(redirected).collect()
+    let rejected = describe(|tally| if tally.has_only_client_errors() { 0 } else { tally.client_errors }, "got a 4xx");
+    let untested: Vec<&str> =
+        named().filter(|(_, tally)| tally.has_only_client_errors()).map(|(name, _)| name.as_str()).collect();
+    let untested = (!untested.is_empty()).then(|| format!("{} only ever got a 4xx", untested.join(" and ")));
+    describe(|tally| tally.failures, "failed").chain(untested).chain(rejected).chain(redirected).collect()
 }
 
 fn describe_problems(plan: &LoadPlan, load: &LoadStatus) -> impl Iterator<Item = String> {

@@ -228,6 +228,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     }
     checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
     leaks::residues::advance(plan, status, context);
+    context.prolongs_pause = checks::cpu::spin::prolongs_pause(plan, status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);
         return section::advance(plan, status, context);

@@ -36,6 +36,7 @@ pub(crate) fn start(plan: &Plan, section: SectionKind, cycle: u32, status: &mut 
         failure: None,
         finished_at: None,
         loads: None,
+        cpu: std::collections::BTreeMap::new(),
     });
 }
 

@@ -213,7 +213,8 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     if let Some(pause) = plan.action.pause() {
         step.ready |= plan.background;
         let started = step.started_at.unwrap_or(context.now);
-        if step.state == StepState::Stopping || context.has_reached(started + pause.as_chrono()) {
+        let is_prolonged = plan.action.pauses_loads() && context.prolongs_pause;
+        if step.state == StepState::Stopping || context.has_reached(started + pause.as_chrono()) && !is_prolonged {
             finish_attempt(input, step, StepResult::succeeded(), context);
         }
         return;

@@ -5,6 +5,7 @@ mod clusters;
 mod completion;
 mod control;
 mod control_flow;
+mod cpu;
 mod explore;
 mod for_each;
 mod identity;

@@ -188,7 +188,7 @@ fn apply_checks(reason: Reason, message: String, status: &RunState) -> Conclusio
             let cause = if have_cycles_failed { last_cause(status) } else { Cause::Other };
             let message = if results.is_empty() { message } else { format!("{message}; {counts}") };
             // One run lists all that it has found.
-            let leak = failed.iter().find(|check| check.evidence.leak.is_some());
+            let leak = failed.iter().find(|check| check.evidence.leak.is_some() || check.evidence.is_idle_cpu);
             let message =
                 leak.map_or_else(|| message.clone(), |leak| format!("{message}; {}", explain(leak, "failed")));
             Conclusion { reason, message, cause }

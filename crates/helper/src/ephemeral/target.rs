@@ -118,6 +118,14 @@ impl Process {
         since_boot.checked_sub(Duration::from_millis(ticks.checked_mul(TICK_MILLISECONDS)?))
     }
 
+    /// Returns the CPU time of the process, and of its children that have ended.
+    pub(super) fn cpu_time(&self) -> Option<Duration> {
+        let status = soak_api::limits::text(fs::read(self.path("stat")).ok()?);
+        let times = status.rsplit_once(')')?.1.split_whitespace().skip(11).take(4);
+        let ticks = times.map(|ticks| ticks.parse::<u64>().ok()).sum::<Option<u64>>()?;
+        Some(Duration::from_millis(ticks.checked_mul(TICK_MILLISECONDS)?))
+    }
+
     /// Returns whether the process has a handler for a signal.
     pub(super) const fn handles(&self, signal: Signal) -> bool {
         self.handled_signals >> (signal.as_raw() - 1) & 1 == 1

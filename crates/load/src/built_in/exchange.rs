@@ -32,6 +32,8 @@ pub(super) enum Success {
     Expected,
     /// A redirect that `expectedStatus` doesn't list.
     Redirect,
+    /// A status that only `allowClientErrors` allows.
+    ClientError(http::StatusCode),
 }
 
 /// Client of one server.

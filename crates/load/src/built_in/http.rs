@@ -33,7 +33,10 @@ impl Call {
                 if status == StatusCode::UNAUTHORIZED {
                     client.report_rejection();
                 }
-                Err(unexpected_status(status))
+                // A rate limit rejects any request, so the load would test nothing.
+                let is_allowed =
+                    self.0.allows_client_errors && status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS;
+                if is_allowed { Ok(Success::ClientError(status)) } else { Err(unexpected_status(status)) }
             }
             Some(problem) => Err(Failure::new(cause::UNEXPECTED_RESPONSE, problem)),
             None if self.is_unlisted_redirect(status) => Ok(Success::Redirect),

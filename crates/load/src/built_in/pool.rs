@@ -186,8 +186,13 @@ impl Drop for Flight<'_> {
             })
         });
         pool.recorder.record(&job.request.name, latency, result.as_ref().err());
-        if result == Ok(Success::Redirect) {
-            pool.recorder.mark_redirect(&job.request.name);
+        match result {
+            Ok(Success::Redirect) => pool.recorder.mark(&job.request.name, |tally| tally.redirects += 1),
+            Ok(Success::ClientError(status)) => pool.recorder.mark(&job.request.name, |tally| {
+                tally.client_errors += 1;
+                tally.denied += u64::from(matches!(status, http::StatusCode::UNAUTHORIZED | http::StatusCode::FORBIDDEN));
+            }),
+            Ok(Success::Expected) | Err(_) => {}
         }
         pool.busy.update(|busy| busy - 1);
     }

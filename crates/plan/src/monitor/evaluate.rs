@@ -298,6 +298,8 @@ impl MonitorObservation {
         self.sampled_failures.discard_before(millis);
         self.lines.discard_until(millis);
         self.inspections.collections.retain(|it| it.at.timestamp_millis() > millis);
+        self.inspections.profilings.retain(|it| it.at.timestamp_millis() > millis);
+        self.inspections.starvations.retain(|it| it.until.timestamp_millis() > millis);
         self.sketches.retain(|(at, _)| *at > millis);
         self.extra_sketches.retain(|(at, _)| *at > millis);
     }

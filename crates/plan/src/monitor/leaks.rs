@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::Readings;
+use super::{Readings, starvation};
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{GapCause, Inspection, Resource},
-    records::Collection,
+    checkpoint::{GapCause, Inspection, Resource, Starvation},
+    records::{Collection, Profiling},
     spec::monitor::{MAX_GAUGES, PodLeaksMonitor},
 };
 
 /// Maximum number of pods that a monitor inspects at the same time.
 pub const MAX_INSPECTED_PODS: usize = 12;
-/// Maximum number of collections in a record.
+/// Maximum number of collections, and of profiles, in a record.
 const MAX_COLLECTIONS: usize = 256;
 
 /// Fields of the variable `resources`.
@@ -22,6 +22,7 @@ pub(super) const FIELDS: &[&str] = &[
     "createdAt",
     "restarts",
     "memoryLimit",
+    "cpu",
     "memory",
     "heap",
     "goroutines",
@@ -76,16 +77,24 @@ pub struct Inspections {
     pub skipped_pods: usize,
     /// Forced collections that are not in a record yet.
     pub collections: Vec<Collection>,
+    /// CPU profiles that are not in a record yet.
+    pub profilings: Vec<Profiling>,
+    /// Starvations that are not in a record yet.
+    pub starvations: Vec<Starvation>,
+    /// Number of running pods that match the selector.
+    pub serving_pods: usize,
 }
 
 impl Inspections {
-    /// Replaces the inspections with newer ones, and adds their collections. Returns whether more measurements are impossible.
+    /// Replaces the inspections with newer ones, and adds what has happened since. Returns whether more measurements are impossible.
     pub fn update(&mut self, new: Self) -> bool {
         let has_new_obstacle = new.count_obstacles() > self.count_obstacles();
-        let mut collections = std::mem::take(&mut self.collections);
-        collections.extend(new.collections);
-        collections.drain(..collections.len().saturating_sub(MAX_COLLECTIONS));
-        *self = Self { collections, ..new };
+        let old = std::mem::replace(self, new);
+        keep_latest(old.collections, &mut self.collections);
+        keep_latest(old.profilings, &mut self.profilings);
+        for new in std::mem::replace(&mut self.starvations, old.starvations) {
+            starvation::add(&mut self.starvations, new);
+        }
         has_new_obstacle
     }
 
@@ -93,4 +102,10 @@ impl Inspections {
         let gaps = self.latest.iter().flat_map(|it| &it.all_series).filter_map(|series| series.gap.as_ref());
         gaps.filter(|gap| gap.cause == GapCause::Impossible).count()
     }
+}
+
+/// Puts older items before newer ones, as far as a record has room.
+fn keep_latest<T>(older: Vec<T>, all: &mut Vec<T>) {
+    all.splice(..0, older);
+    all.drain(..all.len().saturating_sub(MAX_COLLECTIONS));
 }

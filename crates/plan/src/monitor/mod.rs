@@ -8,6 +8,7 @@ mod logs;
 mod plan;
 mod readings;
 mod recent;
+pub mod starvation;
 mod usage;
 
 pub use evaluate::{

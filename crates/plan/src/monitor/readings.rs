@@ -4,13 +4,21 @@ use std::{collections::VecDeque, sync::Arc};
 
 use chrono::{DateTime, Utc};
 
-use soak_api::checkpoint::{Reading, Resource, SiteChange, Waits};
+use soak_analysis::load::TimeSpan;
+use soak_api::checkpoint::{CpuProfile, CpuSample, Reading, Resource, SiteChange, Waits};
+
+/// Maximum number of CPU samples. At the shortest interval, they cover the longest pause of the loads.
+const MAX_CPU_SAMPLES: usize = 128;
+/// Maximum number of CPU profiles.
+const MAX_CPU_PROFILES: usize = 4;
 
 /// Latest readings of one inspector, oldest first. At the default interval, they cover about ten minutes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Readings {
     all: VecDeque<Arc<Reading>>,
     bytes: usize,
+    cpu: VecDeque<CpuSample>,
+    cpu_profiles: VecDeque<Arc<(TimeSpan, CpuProfile)>>,
     /// Milliseconds by which the clock of the operator is ahead of that of the node.
     clock_offset: Option<i64>,
     /// Places at which the program has waited at the latest sample.
@@ -33,6 +41,32 @@ impl Readings {
         {
             self.bytes -= size(&oldest);
         }
+    }
+
+    /// Adds a sample of the CPU. Returns false if it is not newer than the latest one.
+    pub fn add_cpu(&mut self, sample: CpuSample) -> bool {
+        let is_new = self.cpu.back().is_none_or(|latest| latest.until < sample.until);
+        self.cpu.extend(is_new.then_some(sample));
+        self.cpu.drain(..self.cpu.len().saturating_sub(MAX_CPU_SAMPLES));
+        is_new
+    }
+
+    /// Adds a CPU profile with its time. Returns false if it is not newer than the latest one.
+    pub fn add_cpu_profile(&mut self, time: TimeSpan, profile: CpuProfile) -> bool {
+        let is_new = self.cpu_profiles.back().is_none_or(|latest| latest.0.last < time.last);
+        self.cpu_profiles.extend(is_new.then(|| Arc::new((time, profile))));
+        self.cpu_profiles.drain(..self.cpu_profiles.len().saturating_sub(MAX_CPU_PROFILES));
+        is_new
+    }
+
+    /// Returns the latest samples of the CPU, oldest first.
+    pub fn cpu(&self) -> impl DoubleEndedIterator<Item = &CpuSample> + Clone {
+        self.cpu.iter()
+    }
+
+    /// Returns the latest CPU profiles with their times.
+    pub fn cpu_profiles(&self) -> impl Iterator<Item = &(TimeSpan, CpuProfile)> {
+        self.cpu_profiles.iter().map(|profile| &**profile)
     }
 
     /// Compares the clocks by a line of the log. The line that has arrived fastest gives the best estimate.

@@ -42,6 +42,9 @@ pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
             steps::add(&mut found, step, phase.when.is_none(), plan, &step.scope(scope));
         }
     }
+    for step in phases.into_iter().flatten().flat_map(|phase| &phase.steps) {
+        steps::add_own_injection(&mut found, step, &spec.service_account_name, &step.scope(scope));
+    }
     plan.run_loads.iter().for_each(|load| steps::add(&mut found, load, true, plan, scope));
     for (index, monitor) in plan.monitors.iter().enumerate() {
         for cluster in plan.clusters.possible_clusters_or_default(monitor.cluster.as_deref()) {

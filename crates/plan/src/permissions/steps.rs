@@ -36,6 +36,18 @@ pub(super) fn add(found: &mut Requirements, step: &StepPlan, is_phase_certain: b
     }
 }
 
+/// Adds the requirements of an injection that a `resource` step creates for the service account of the run. Such a fault can outlast a phase.
+pub(super) fn add_own_injection(found: &mut Requirements, step: &StepPlan, account: &str, scope: &Scope) {
+    let Action::Resource(resource) = &step.action else { return };
+    let spec = &resource.manifest["spec"];
+    let is_local = resource.cluster.is_none() && spec["kubeconfigSecretRef"].is_null();
+    if resource.manifest["kind"] == "FailureInjection" && spec["serviceAccountName"] == account && is_local {
+        let mut collector = found.collector(&step.field, "", scope);
+        collector.necessity = Necessity::Expected;
+        faults::add(&mut collector, spec);
+    }
+}
+
 /// Returns whether nothing can skip a step. A run needs no permission for a fault that it never injects.
 fn starts_in_each_cycle(step: &StepPlan) -> bool {
     step.when.is_empty() && step.timing.is_none_or(|timing| timing.probability >= 1.0 && timing.cycle_interval <= 1)

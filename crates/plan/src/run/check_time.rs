@@ -189,7 +189,10 @@ fn select_timed_source(metric: &mut MetricPlan, statistic: Statistic) -> Result<
         MetricSource::Usage { resource, .. } if resource == RESTARTS || statistic == Statistic::GrowthPerHour => {
             Err("must be unset for the restarts and the growth of pods, because each pod is judged over its whole life")
         }
-        MetricSource::Load { .. } | MetricSource::Monitor(_) | MetricSource::Usage { .. } => Ok(()),
+        MetricSource::Load { .. }
+        | MetricSource::Monitor(_)
+        | MetricSource::Usage { .. }
+        | MetricSource::CpuPerRequest(_) => Ok(()),
         MetricSource::Outcomes | MetricSource::Cycle | MetricSource::Phase(_) | MetricSource::Output { .. } => {
             Err("requires a metric of a load or a monitor, because other metrics have one value for each cycle")
         }

@@ -6,7 +6,8 @@ use chrono::NaiveDate;
 use serde_json::Value;
 
 use super::{
-    CheckTime, LoadPlan, PhasePlan,
+    CheckTime, ComparisonPlan, LoadPlan, PhasePlan,
+    comparison::UNLIMITED,
     thresholds::{Scale, find_ambiguous_minutes},
 };
 use crate::{
@@ -16,7 +17,7 @@ use crate::{
 use soak_analysis::Range;
 use soak_api::{
     MetricName, RequestFigure,
-    checkpoint::quantity_name,
+    checkpoint::{CpuCost, quantity_name},
     spec::criteria::{AcceptedRegression, Check, Statistic},
     text,
     unit::Unit,
@@ -46,6 +47,8 @@ pub enum MetricSource {
         monitor: String,
         resource: String,
     },
+    /// CPU time of all pods of a `podLeaks` monitor, with one sample for each request of the loads.
+    CpuPerRequest(String),
     /// Requests of a load: those with one name, or all.
     Load {
         load: String,
@@ -75,6 +78,11 @@ impl MetricSource {
             .strip_suffix('*')
             .filter(|group| group.ends_with('/'))
             .map_or(selector == path, |group| path.starts_with(group))
+    }
+
+    /// Returns whether the samples are the CPU time of requests.
+    pub const fn is_cpu_per_request(&self) -> bool {
+        matches!(self, Self::CpuPerRequest(_))
     }
 
     /// Returns the name of the monitor that takes the samples.
@@ -136,6 +144,8 @@ pub struct CheckPlan {
     pub range: Range,
     pub min_samples: u64,
     pub accepted: Option<AcceptedPlan>,
+    /// Comparison with other phases, which replaces `range`.
+    pub comparison: Option<Box<ComparisonPlan>>,
     /// Warning about a threshold that can mean something else than intended.
     pub warning: Option<PlanError>,
 }
@@ -148,7 +158,9 @@ impl CheckPlan {
 
     /// Returns whether the check needs the time of each sample.
     pub fn is_timed(&self) -> bool {
-        self.time.is_partial() || self.time.of.is_some() && self.statistic == Statistic::GrowthPerHour
+        self.time.is_partial()
+            || self.metric.source.is_cpu_per_request()
+            || self.time.of.is_some() && self.statistic == Statistic::GrowthPerHour
     }
 }
 
@@ -179,14 +191,15 @@ impl Metrics<'_> {
             per,
             statistic,
             unit: explicit_unit,
-            min,
-            max,
+            min: _,
+            max: _,
             min_samples,
-            accept,
+            accept: _,
             of,
             window: _,
             during: _,
             outside: _,
+            compared_with,
         } = check;
         let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
         let mut metric = self.find(metric).map_err(|problem| invalid("metric", &problem))?;
@@ -204,6 +217,31 @@ impl Metrics<'_> {
             return Err(invalid("statistic", problem));
         }
         let time = CheckTime::parse(check, &mut metric, self.phases, path)?;
+        let usual_samples = statistic.min_samples().max(of.map_or(0, |of| of.statistic().min_samples()));
+        let (statistic, min_samples) = (*statistic, min_samples.unwrap_or(usual_samples).into());
+        let (unit, range) = (metric.unit.symbol(), UNLIMITED);
+        let plan = CheckPlan {
+            name,
+            metric,
+            per,
+            statistic,
+            time,
+            unit,
+            range,
+            min_samples,
+            accepted: None,
+            comparison: None,
+            warning: None,
+        };
+        let Some(compared_with) = compared_with else { return self.add_thresholds(check, plan, path) };
+        let comparison = ComparisonPlan::parse(check, compared_with, &plan, self.phases, path)?;
+        Ok(CheckPlan { comparison: Some(Box::new(comparison)), ..plan })
+    }
+
+    fn add_thresholds(self, check: &Check, plan: CheckPlan, path: &str) -> Result<CheckPlan, PlanError> {
+        let Check { statistic, unit: explicit_unit, min, max, accept, .. } = check;
+        let CheckPlan { metric, per, .. } = &plan;
+        let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
         let is_percentage = |threshold: &Value| threshold.as_str().is_some_and(|text| text.ends_with('%'));
         let is_rate = matches!(statistic, Statistic::FailureRate | Statistic::TransientFailureRate | Statistic::Change);
         let has_unit = per.is_none() && metric.unit != Unit::Number || *statistic == Statistic::GrowthPerHour;
@@ -216,7 +254,7 @@ impl Metrics<'_> {
             Unit::Number
         };
         let scale = Scale { unit, needs_percentage };
-        let range = scale.parse_range([min, max], Range { min: f64::NEG_INFINITY, max: f64::INFINITY }, path)?;
+        let range = scale.parse_range([min, max], UNLIMITED, path)?;
         if let Some(problem) = self.explain_unreachable_max(&metric.source, *statistic, range.max) {
             return Err(invalid("max", &problem));
         }
@@ -232,10 +270,7 @@ impl Metrics<'_> {
             found => found,
         };
         let warning = thresholds.find_map(|(field, it)| Some(invalid(field, &find_ambiguity(it.as_ref()?)?)));
-        let usual_samples = statistic.min_samples().max(of.map_or(0, |of| of.statistic().min_samples()));
-        let min_samples = min_samples.unwrap_or(usual_samples).into();
-        let (statistic, unit) = (*statistic, unit.symbol());
-        Ok(CheckPlan { name, metric, per, statistic, time, unit, range, min_samples, accepted, warning })
+        Ok(CheckPlan { unit: unit.symbol(), range, accepted, warning, ..plan })
     }
 
     /// Returns the metric with a name, or why it doesn't exist.
@@ -270,6 +305,12 @@ impl Metrics<'_> {
                     _ => None,
                 };
                 (MetricSource::Monitor(name.into()), unit)
+            }
+            MetricName::Monitor { monitor: name, resource: Some(CpuCost::RESOURCE) } => {
+                if !monitor(name)?.finds_leaks() || self.loads.is_empty() {
+                    return Err(format!("{} requires a podLeaks monitor and a load", CpuCost::RESOURCE));
+                }
+                (MetricSource::CpuPerRequest(name.into()), Some(Unit::Seconds))
             }
             MetricName::Monitor { monitor: name, resource: Some(resource) } => {
                 let unit = find_resource(monitor(name)?, resource)?;
@@ -342,7 +383,7 @@ impl Metrics<'_> {
             (MetricSource::Load { figure: LoadFigure::Outcomes, .. }, _) => Some(
                 "must be FailureRate for the requests of a load; add .latency or .rate to the metric for other statistics",
             ),
-            (MetricSource::Load { figure: LoadFigure::Latency, .. }, Ratio) => {
+            (MetricSource::Load { figure: LoadFigure::Latency, .. } | MetricSource::CpuPerRequest(_), Ratio) => {
                 Some("Ratio requires outputs or durations")
             }
             (MetricSource::Monitor(name), FailureRate) if has_alerts(name) => None,
@@ -361,7 +402,7 @@ impl Metrics<'_> {
 fn find_resource(monitor: &MonitorPlan, resource: &str) -> Result<Option<Unit>, String> {
     let known: Vec<String> = match &monitor.source {
         Source::PodUsage(_) => RESOURCES.map(String::from).into(),
-        Source::PodLeaks(it) => resources(it).map(String::from).chain([RESTARTS.into()]).collect(),
+        Source::PodLeaks(it) => resources(it).map(String::from).chain(["cpu".into(), RESTARTS.into()]).collect(),
         _ => {
             let name = &monitor.name;
             return Err(format!(

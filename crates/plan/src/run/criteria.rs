@@ -51,6 +51,19 @@ impl CriteriaPlan {
         !self.checks.is_empty() || !self.coverage.is_empty()
     }
 
+    /// Returns the checks, and those that collect the samples of the phases with which they are compared.
+    pub fn sampling_checks(&self) -> impl Iterator<Item = &CheckPlan> + Clone {
+        let references = self.checks.iter().flat_map(|check| &check.comparison).flat_map(|it| &it.references);
+        self.checks.iter().chain(references.map(|(_, check)| check))
+    }
+
+    /// Returns the names of all phases that checks compare.
+    pub fn compared_phases(&self) -> Vec<&str> {
+        let comparisons = self.checks.iter().flat_map(|check| &check.comparison);
+        let phases = comparisons.flat_map(|it| it.references.iter().map(|(phase, _)| phase).chain([&it.phase]));
+        phases.map(String::as_str).collect()
+    }
+
     /// Returns the warnings about thresholds. The checks of `phases.*` share one.
     pub fn warnings(&self) -> Vec<&PlanError> {
         let mut warnings: Vec<_> = self.checks.iter().filter_map(|check| check.warning.as_ref()).collect();
@@ -129,8 +142,11 @@ fn parse_checks(
             check.warning = Some(PlanError::new(format!("{path}.max"), problem));
         }
         all.extend(parsed);
-        if all.len() > MAX_CHECKS {
-            let problem = format!("must have at most {MAX_CHECKS} items; phases.* counts once for each phase");
+        let references: usize = all.iter().flat_map(|check| &check.comparison).map(|it| it.references.len()).sum();
+        if all.len() + references > MAX_CHECKS {
+            let problem = format!(
+                "must have at most {MAX_CHECKS} items; phases.* counts once for each phase, and so does comparedWith"
+            );
             return Err(PlanError::new("spec.criteria.checks", problem));
         }
     }

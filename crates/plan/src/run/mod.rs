@@ -6,6 +6,7 @@ mod check_time;
 mod checks;
 pub mod classify;
 mod clusters;
+mod comparison;
 mod criteria;
 mod evidence;
 mod fault_loads;
@@ -48,6 +49,7 @@ use soak_expr::{Condition, Scope, VariableNames};
 pub use check_time::{CheckTime, Period, TimeFilter};
 pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
+pub use comparison::ComparisonPlan;
 pub use criteria::{CoveragePlan, CriteriaPlan};
 pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
 pub use for_each::StepItem;
@@ -207,7 +209,7 @@ impl Plan {
             + copied_bytes
             + STEP_STATUS_BYTES * steps
             + CONCURRENT_STEP_BYTES * count_concurrent_steps(all.clone())
-            + CHECK_BYTES * criteria.checks.len()
+            + CHECK_BYTES * criteria.sampling_checks().count()
             + LOAD_BYTES * loads.len();
         clusters.check_steps(all.clone())?;
         if results.object_store.is_none() {

@@ -41,7 +41,7 @@ impl Scale {
     }
 
     /// Returns a threshold in the unit, or the accepted values. The unit decides whether `5m` is five minutes or 0.005.
-    fn parse(self, threshold: &Value) -> Result<f64, &'static str> {
+    pub(super) fn parse(self, threshold: &Value) -> Result<f64, &'static str> {
         let (text, unit) = (threshold.as_str().unwrap_or_default(), self.unit);
         let (with_unit, expected) = match unit.dimension() {
             Dimension::Share => {

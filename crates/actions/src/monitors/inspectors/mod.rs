@@ -10,7 +10,7 @@ mod stop;
 mod trials;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -34,7 +34,7 @@ use plan::Need;
 use reader::{Log, Reader};
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{Inspection, Resource, SignalOutcome},
+    checkpoint::{CpuSample, Inspection, Resource, SignalOutcome},
     names::label,
     spec::{monitor::PodLeaksMonitor, selector},
     text,
@@ -101,6 +101,13 @@ pub(super) struct Place<'a> {
     pub(super) api: Api<Pod>,
 }
 
+/// Latest values of a container.
+#[derive(Default)]
+struct Values {
+    resources: BTreeMap<Resource, f64>,
+    cores: Option<f64>,
+}
+
 /// Inspectors of one monitor. Dropping this value only stops reading them, because another process of the operator can continue.
 pub(super) struct Inspectors {
     settings: InspectorSettings,
@@ -113,6 +120,7 @@ pub(super) struct Inspectors {
     /// Whether an inspector was starting in the last evaluation.
     is_starting: bool,
     skipped_pods: usize,
+    serving_pods: usize,
     trials: Trials,
     peers: Peers,
     /// Notified when a log has a line that should not wait for the next sample.
@@ -133,6 +141,7 @@ impl Inspectors {
             has_caught_up: false,
             is_starting: false,
             skipped_pods: 0,
+            serving_pods: 0,
             trials: Trials::default(),
             peers: Peers::default(),
             news: Arc::default(),
@@ -170,6 +179,7 @@ impl Inspectors {
         let uids: BTreeSet<&str> = serving.iter().map(|pod| uid(*pod)).collect();
         pods.retain(|pod| uids.contains(uid(pod)));
         self.count_peers(&pods, &serving);
+        self.serving_pods = pods.len();
         self.skipped_pods = self.names.choose(&mut pods);
         let targets: Vec<Target<'_>> = pods.iter().filter_map(|pod| Target::find(pod, container)).collect();
         let trials: Vec<_> = targets.iter().filter_map(|it| Some((*it, self.find_trial(it)?))).collect();
@@ -203,7 +213,8 @@ impl Inspectors {
 
     /// Returns the inspections, and the collections since the last call.
     pub(super) fn take_results(&mut self) -> Inspections {
-        let mut results = Inspections { skipped_pods: self.skipped_pods, ..Inspections::default() };
+        let mut results =
+            Inspections { skipped_pods: self.skipped_pods, serving_pods: self.serving_pods, ..Inspections::default() };
         for reader in &self.readers {
             let mut received = reader.received.lock();
             if !received.has_ended {
@@ -213,6 +224,8 @@ impl Inspectors {
                 }
             }
             results.collections.append(&mut received.collections);
+            results.profilings.append(&mut received.profilings);
+            results.starvations.append(&mut received.starvations);
             self.peers.rename(&mut received);
             let have_ended = received.has_ended || received.is_stopping;
             if !have_ended {
@@ -264,8 +277,8 @@ impl Inspectors {
         monitor: &PodLeaksMonitor,
         place: &Place<'_>,
         target: &Target<'_>,
-    ) -> Result<Vec<(Resource, f64)>, String> {
-        let Some(id) = target.running_id() else { return Ok(Vec::new()) };
+    ) -> Result<Values, String> {
+        let Some(id) = target.running_id() else { return Ok(Values::default()) };
         match self.names.need(target) {
             Need::Follow(name) => {
                 let silence = MAX_SILENCE + 2 * self.interval;
@@ -274,13 +287,14 @@ impl Inspectors {
                     .error
                     .clone()
                     .or_else(|| (received.heard_at.elapsed() > silence).then(|| "the inspector is silent".into()));
-                error.map_or_else(|| Ok(received.values.clone().into_iter().collect()), Err)
+                let cores = received.readings.cpu().next_back().map(CpuSample::cores);
+                error.map_or_else(|| Ok(Values { resources: received.values.clone(), cores }), Err)
             }
-            _ if self.settings.is_ending.load(Ordering::Relaxed) => Ok(Vec::new()),
-            Need::Start(name) => self.start(monitor, place, target, (&name, id)).await.map(|()| Vec::new()),
+            _ if self.settings.is_ending.load(Ordering::Relaxed) => Ok(Values::default()),
+            Need::Start(name) => self.start(monitor, place, target, (&name, id)).await.map(|()| Values::default()),
             Need::Wait => {
                 self.is_starting = true;
-                Ok(Vec::new())
+                Ok(Values::default())
             }
             Need::Problem(cause) => Err(cause),
         }
@@ -314,6 +328,7 @@ impl Inspectors {
             pprof_port: monitor.pprof_port,
             gauges: monitor.gauges.clone(),
             searches_residues: monitor.residues.is_some(),
+            profiles_cpu: monitor.profile_cpu,
             ignore,
         };
         let container = target.container(name, &image, &["inspect", "--key", name, &json!(config).to_string()]);
@@ -376,6 +391,8 @@ impl Inspectors {
             pod: if place.cluster_name.is_empty() { pod.clone() } else { format!("{}/{pod}", place.cluster_name) },
             image: text::cut(target.image(), text::MESSAGE),
             restarts,
+            cpu_limit: target.limit("cpu").filter(|cores| *cores > 0.0),
+            is_exempt: monitor.image.as_deref().is_some_and(|image| image != target.image()),
             ..Inspection::default()
         };
         let log = Log {
@@ -460,14 +477,17 @@ fn is_serving(pod: &DynamicObject) -> bool {
 }
 
 /// Returns the variable `resources` of a pod. The sample is its memory.
-fn subject(target: &Target<'_>, values: Vec<(Resource, f64)>) -> Subject {
+fn subject(target: &Target<'_>, Values { resources, cores }: Values) -> Subject {
     let name = target.pod.name_any();
     let created_at = &target.pod.metadata.creation_timestamp;
     let mut value = json!({"name": name, "uid": uid(target.pod), "createdAt": created_at, "restarts": target.restarts(), "gauges": {}});
     if let Some(limit) = target.memory_limit() {
         value["memoryLimit"] = limit.into();
     }
-    for (resource, number) in values {
+    if let Some(cores) = cores {
+        value["cpu"] = cores.into();
+    }
+    for (resource, number) in resources {
         match resource {
             Resource::Gauge(name) => value["gauges"][name] = number.into(),
             _ => value[resource.to_string()] = number.into(),

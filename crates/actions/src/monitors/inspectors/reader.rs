@@ -16,14 +16,14 @@ use super::Signals;
 
 use crate::log_lines::LogLines;
 use soak_api::{
-    checkpoint::{Frame, Inspection, Reading, Resource, ResourceSeries, Waits},
-    records::Collection,
+    checkpoint::{CpuProfile, CpuSample, Frame, Inspection, Reading, Resource, ResourceSeries, Starvation, Waits},
+    records::{Collection, Profiling},
     text,
 };
 use soak_helper::ephemeral::inspect::{Line, MAX_SERIES_INTERVAL};
 use soak_limits::{clock, fair};
 use soak_net::cluster::error::{ApiFailure, Class};
-use soak_plan::monitor::Readings;
+use soak_plan::monitor::{Readings, starvation};
 
 /// Delay before a log is opened again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -54,6 +54,8 @@ pub(super) struct Received {
     /// Time of the latest line, or of the start of the reader.
     pub(super) heard_at: Instant,
     pub(super) collections: Vec<Collection>,
+    pub(super) profilings: Vec<Profiling>,
+    pub(super) starvations: Vec<Starvation>,
     /// Reason why the log can't be read.
     pub(super) error: Option<String>,
     /// Whether the inspector has ended, so that the log is read only once more.
@@ -126,6 +128,8 @@ impl Log {
             values: BTreeMap::new(),
             heard_at: Instant::now(),
             collections: Vec::new(),
+            profilings: Vec::new(),
+            starvations: Vec::new(),
             error: None,
             is_starting: true,
             has_ended: false,
@@ -175,7 +179,13 @@ impl Log {
     fn add(&self, line: Line, written_at: DateTime<Utc>, received: &mut Received) {
         received.heard_at = Instant::now();
         match line {
-            Line::Sample { runtime, is_starting, mut values } => {
+            Line::Sample { runtime, is_starting, mut values, cpu } => {
+                if let Some(sample) = cpu.filter(CpuSample::is_valid)
+                    && Arc::make_mut(&mut received.readings).add_cpu(sample)
+                    && let Some(new) = starvation::find(&received.inspection.pod, &sample)
+                {
+                    starvation::add(&mut received.starvations, new);
+                }
                 values.retain(|resource, _| self.resources.contains(resource));
                 received.values = values;
                 if received.inspection.runtime != runtime || received.is_starting != is_starting {
@@ -213,6 +223,13 @@ impl Log {
                     received.collections.push(Collection { pod: received.inspection.pod.clone(), at, milliseconds });
                 }
             }
+            Line::CpuProfile { at, milliseconds, profile } => {
+                let time = [at.timestamp_millis(), at.timestamp_millis() + i64::from(milliseconds)].into();
+                let is_new = Arc::make_mut(&mut received.readings).add_cpu_profile(time, self.clean_profile(profile));
+                if is_new && received.profilings.len() < MAX_COLLECTIONS {
+                    received.profilings.push(Profiling { pod: received.inspection.pod.clone(), at, milliseconds });
+                }
+            }
             Line::Signal { name, at, state } => {
                 self.signals.report(&received.inspection, &name, at, state);
                 self.news.notify_one();
@@ -247,6 +264,16 @@ impl Log {
         reading.changes.iter_mut().for_each(|it| self.clean_text(&mut it.site, ResourceSeries::MAX_NAME_BYTES));
         reading.at = reading.at.clamp(0, DateTime::<Utc>::MAX_UTC.timestamp_millis());
         reading
+    }
+
+    fn clean_profile(&self, mut profile: CpuProfile) -> CpuProfile {
+        profile.seconds = profile.seconds.clamp(0.0, MAX_VALUE);
+        profile.functions.retain(|function| (0.0..=profile.seconds).contains(&function.seconds));
+        profile.keep_largest();
+        profile.functions.shrink_to_fit();
+        let names = profile.functions.iter_mut().flat_map(|it| [&mut it.function, &mut it.file]);
+        names.for_each(|name| self.clean_text(name, ResourceSeries::MAX_NAME_BYTES));
+        profile
     }
 
     fn clean_waits(&self, mut waits: Waits) -> Waits {

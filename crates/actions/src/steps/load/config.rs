@@ -114,6 +114,7 @@ impl Inputs {
             headers: self.headers(http.headers.iter().chain(&request.headers)),
             body: request.body.unwrap_or_default(),
             expected_status: request.expected_status,
+            allows_client_errors: request.allow_client_errors,
             body_contains: request.body_contains,
         });
         let is_http2 = http.protocol == Some(load::Protocol::Http2);
@@ -130,6 +131,7 @@ impl Inputs {
             headers: self.headers(grpc.headers.iter()),
             body: request.body.unwrap_or_default(),
             expected_status: request.expected_status.iter().filter_map(|name| cause::find_grpc_code(name)).collect(),
+            allows_client_errors: false,
             body_contains: request.body_contains,
         });
         (Protocol::Grpc { descriptor_set }, requests.collect())

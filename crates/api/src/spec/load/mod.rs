@@ -265,6 +265,10 @@ pub struct LoadRequest {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(range(min = 100, max = 599)))]
     pub expected_status: Vec<u16>,
+    /// Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that
+    /// mostly gets such a status, and the run is inconclusive if most requests of the load get a 401 or a 403.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub allow_client_errors: bool,
     /// String that the body of the response must contain.
     #[schemars(length(min = 1, max = 4096))]
     pub body_contains: Option<String>,

@@ -120,6 +120,11 @@ impl Action {
         each_kind!(self, step => step.pause())
     }
 
+    /// Returns whether the loads pause while the step is active.
+    pub fn pauses_loads(&self) -> bool {
+        matches!(self, Self::Sleep(sleep) if sleep.pause_loads)
+    }
+
     /// Returns the spec of the injection that the step creates.
     pub fn injection(&self) -> Option<&Value> {
         each_kind!(self, step => step.injection())

@@ -165,7 +165,8 @@ fn read(
 ) -> Option<(Sketch, Sketch)> {
     match &metric.source {
         // The load has added these samples already.
-        MetricSource::Load { figure: LoadFigure::Outcomes | LoadFigure::Latency, .. } => {
+        MetricSource::Load { figure: LoadFigure::Outcomes | LoadFigure::Latency, .. }
+        | MetricSource::CpuPerRequest(_) => {
             return Some(Default::default());
         }
         MetricSource::Outcomes if cycle.outcome.is_some_and(|outcome| outcome != Outcome::Inconclusive) => {

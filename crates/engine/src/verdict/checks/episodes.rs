@@ -42,7 +42,7 @@ pub fn ignored_times(plan: &Plan, status: &RunState) -> BTreeMap<String, Vec<Tim
 
 /// Brings the episodes that checks and monitors select up to date.
 pub(super) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
-    let periods = plan.criteria.checks.iter().flat_map(|check| &check.time.filters).map(|filter| &filter.period);
+    let periods = plan.criteria.sampling_checks().flat_map(|check| &check.time.filters).map(|filter| &filter.period);
     let periods = periods.chain(plan.monitors.iter().flat_map(|monitor| &monitor.ignored_periods));
     if periods.clone().next().is_none() {
         return;

@@ -160,7 +160,10 @@ impl Evaluation<'_> {
                 let (outcome, note) = self.decide(measured, range);
                 count = samples.unwrap_or(count);
                 let (value, required) = (self.describe_value(measurement, count), self.describe_range(range));
-                (outcome, format!("{}{subject} {verb} {value}; must be {required}{note}{remark}", self.title()))
+                // A check that only measures a phase has no thresholds.
+                let is_limited = range.min.is_finite() || range.max.is_finite();
+                let required = if is_limited { format!("; must be {required}") } else { String::new() };
+                (outcome, format!("{}{subject} {verb} {value}{required}{note}{remark}", self.title()))
             }
             None => (
                 Outcome::Inconclusive,
@@ -197,7 +200,7 @@ impl Evaluation<'_> {
             mean: is_baseline.then(|| finite(self.compared_value(values)?.value)).flatten(),
             origin: self.state.baseline.origins.get(&self.check.quantity()).filter(|_| is_baseline).cloned(),
             accepted: false,
-            leak: None,
+            ..Evidence::default()
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
     }

@@ -2,12 +2,14 @@
 //!
 //! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
 //! of earlier runs before the run starts. For checks over time, [`timed`] adds each sample when it arrives, [`episodes`] selects them, and
-//! [`window`] judges the worst period. [`leaks`] has the check of `podLeaks` monitors.
+//! [`window`] judges the worst period. [`leaks`] and [`cpu`] have the checks of `podLeaks` monitors, and [`comparison`] those of phases.
 //!
 //! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
 pub mod baseline;
 mod collect;
+mod comparison;
+pub(crate) mod cpu;
 mod disturbance;
 pub(crate) mod episodes;
 mod evaluate;
@@ -178,11 +180,15 @@ pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Conte
     let scripts = thresholds::evaluate(status);
     let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
     let checks = plan.criteria.checks.iter().map(|check| {
-        disturbance::excuse(check, evaluate::evaluate(plan, check, &state, status, context), status.signals())
+        let measure = |check: &CheckPlan| evaluate::evaluate(plan, check, &state, status, context);
+        match &check.comparison {
+            Some(comparison) => comparison::evaluate(check, comparison, status, measure),
+            None => disturbance::excuse(check, measure(check), status.signals()),
+        }
     });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
     let leaks = leaks::evaluate(plan, status, context.observations, context.now);
-    state.results = checks.chain(leaks).chain(coverage).chain(scripts).collect();
+    state.results = checks.chain(leaks).chain(cpu::spin::evaluate(status)).chain(coverage).chain(scripts).collect();
     status.checks = Some(state);
 }
 
@@ -206,6 +212,7 @@ pub(crate) fn has_final_failure(plan: &Plan, status: &RunState) -> bool {
     let is_final = |check: &CheckPlan, Evidence { value, min, max, .. }: &Evidence| {
         let exceeds = |value: Option<f64>| value.zip(*max).is_some_and(|(value, max)| value > max);
         match check.statistic {
+            _ if check.comparison.is_some() => false,
             _ if check.time.window.is_some() => true,
             Statistic::Max => exceeds(*value),
             Statistic::Min => value.zip(*min).is_some_and(|(value, min)| value < min),

@@ -9,7 +9,7 @@
     reason = "counts and times are far below 2^53"
 )]
 
-use super::{episodes, window};
+use super::{cpu, episodes, window};
 use crate::{Context, loads::Counted};
 use soak_analysis::{
     Samples, Series, Sketch,
@@ -59,6 +59,13 @@ impl Moment {
         Self { time, origin, has_failed, batch }
     }
 
+    /// Returns one sample for each request, so that their mean is all CPU time divided by all requests.
+    #[expect(clippy::cast_sign_loss, reason = "counts are positive")]
+    fn from_cpu(&cpu::Usage { time, cost }: &cpu::Usage) -> Option<Self> {
+        let samples: Sketch = [(cost.per_request()?, cost.requests.ceil() as u32)].into_iter().collect();
+        Some(Self { time, origin: time, has_failed: false, batch: samples.into() })
+    }
+
     /// Returns `None` if the check doesn't count the evaluation.
     fn from_evaluation(check: &CheckPlan, evaluation: &Evaluation) -> Option<Self> {
         let Evaluation { at, is_regular, has_failed, samples, usage } = evaluation;
@@ -77,12 +84,15 @@ pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunS
     episodes::update(plan, status, context);
     let first_cycle_at =
         status.alerts.as_ref().and_then(|it| it.first_cycle_at).filter(|_| status.termination.is_none());
-    for check in plan.criteria.checks.iter().filter(|check| check.is_timed()) {
+    let cpu = cpu::add_recent(plan, counted, status, context);
+    for check in plan.criteria.sampling_checks().filter(|check| check.is_timed()) {
         let (state, source) = (status.checks.get_or_insert_default(), &check.metric.source);
         let samples = state.timed_samples.entry(check.name.clone()).or_default();
         let moments = if let MetricSource::Load { load, request, figure } = source {
             let counted = counted.iter().find(|it| it.load == load && *figure != LoadFigure::PerCycle);
             counted.map(|counted| read_load(counted, request.as_deref(), *figure, samples))
+        } else if let MetricSource::CpuPerRequest(monitor) = source {
+            cpu.get(monitor.as_str()).map(|usage| Moment::from_cpu(usage).into_iter().collect())
         } else {
             let observation = source.monitor().and_then(|name| context.observations.monitors.get(name));
             observation.zip(first_cycle_at).map(|(observation, start)| {

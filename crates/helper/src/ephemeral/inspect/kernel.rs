@@ -17,7 +17,7 @@ use soak_api::{
 };
 
 /// Maximum number of threads of a process whose names are read. They stand for all others.
-const MAX_THREADS: usize = 256;
+pub(super) const MAX_THREADS: usize = 256;
 
 /// Descriptors of all processes.
 struct Open {
@@ -114,7 +114,7 @@ fn anonymous_memory(processes: &[Process]) -> f64 {
         .map_or(sum, |it| it.min(sum))
 }
 
-fn read_cgroup(process: &Process, file: &str) -> Option<String> {
+pub(super) fn read_cgroup(process: &Process, file: &str) -> Option<String> {
     process.read(&format!("root/sys/fs/cgroup/{file}")).ok()
 }
 

@@ -5,6 +5,7 @@
 //! This folder may use the processes of the target.
 
 mod changes;
+mod cpu;
 mod descriptors;
 mod gauges;
 mod http;
@@ -32,7 +33,7 @@ use crate::ExitStatus;
 use runtimes::Program;
 use schedule::Schedule;
 use soak_api::{
-    checkpoint::{Gap, GapCause, Resource, Runtime, Waits},
+    checkpoint::{CpuSample, Gap, GapCause, Resource, Runtime, Waits},
     text,
 };
 use tracker::{Snapshot, Tracker};
@@ -80,6 +81,7 @@ struct Inspector {
     config: Config,
     schedule: Schedule,
     trackers: Trackers,
+    meter: cpu::Meter,
     program: Option<Program>,
     /// Whether the program is too young for a signal, and may still be a start script.
     is_starting: bool,
@@ -114,6 +116,7 @@ impl Inspector {
             schedule: Schedule::new(config.interval, config.searches_residues),
             config,
             trackers,
+            meter: cpu::Meter::default(),
             program: None,
             is_starting: true,
         }
@@ -138,8 +141,10 @@ impl Inspector {
                 return ExitStatus::Interrupted;
             }
             self.count(age, &processes).await;
+            self.meter.add_elapsed(&processes);
+            let cpu = self.meter.take();
             let has_collected = self.collect(started, &processes).await;
-            self.print_sample();
+            self.print_sample(cpu);
             self.print_readings();
             if self.schedule.take_waits(age) {
                 self.print_waits(&processes);
@@ -150,6 +155,10 @@ impl Inspector {
             }
             if self.schedule.is_print_due(age) {
                 self.schedule.record_print(age);
+            }
+            let has_profiled = self.profile(age).await;
+            if has_collected || has_profiled {
+                self.meter.skip_elapsed(&processes);
             }
         }
     }
@@ -185,6 +194,16 @@ impl Inspector {
         true
     }
 
+    /// Takes a CPU profile if it is due. Returns whether the inspector has tried it.
+    async fn profile(&mut self, age: Duration) -> bool {
+        let is_wanted = self.config.profiles_cpu && self.config.collections == Collections::Allowed;
+        let is_due = is_wanted && !self.is_starting && self.schedule.is_profile_due(age);
+        let Some(program) = self.program.as_mut().filter(|_| is_due) else { return false };
+        let pause = program.profile_cpu().await;
+        self.schedule.record_profile(age, pause);
+        true
+    }
+
     async fn find_program(&mut self, processes: &[Process]) {
         // A young process may not have loaded its runtime yet.
         let is_outdated =
@@ -202,10 +221,10 @@ impl Inspector {
         self.is_starting = self.program.as_ref().is_none_or(|program| program.is_starting(processes));
     }
 
-    fn print_sample(&self) {
+    fn print_sample(&self, cpu: Option<CpuSample>) {
         let values = self.trackers.all.iter().filter_map(|(resource, it)| Some((resource.clone(), it.latest?)));
         let runtime = self.program.as_ref().map_or(Runtime::Other, |it| it.runtime);
-        print(Line::Sample { runtime, is_starting: self.is_starting, values: values.collect() });
+        print(Line::Sample { runtime, is_starting: self.is_starting, values: values.collect(), cpu });
     }
 
     fn print_readings(&mut self) {

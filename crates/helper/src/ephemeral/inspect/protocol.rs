@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{Reading, Resource, ResourceSeries, Runtime, Waits},
+    checkpoint::{CpuProfile, CpuSample, Reading, Resource, ResourceSeries, Runtime, Waits},
     spec::monitor::Gauges,
 };
 
@@ -36,6 +36,9 @@ pub struct Config {
     /// Whether each sample needs the sites and the heap, so that the times before and after a fault can be compared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub searches_residues: bool,
+    /// Whether to take CPU profiles, if collections are allowed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub profiles_cpu: bool,
 }
 
 /// Whether an inspector may send signals and force garbage collections.
@@ -67,6 +70,8 @@ pub enum Line {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_starting: bool,
         values: BTreeMap<Resource, f64>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cpu: Option<CpuSample>,
     },
     /// Course of a resource since the start. It replaces all earlier ones, so a reader needs only the end of the log.
     #[serde(rename = "profile")]
@@ -77,6 +82,8 @@ pub enum Line {
     Waits(Waits),
     /// Forced garbage collection.
     Collection { at: DateTime<Utc>, milliseconds: u32 },
+    /// CPU time of the functions of the program.
+    CpuProfile { at: DateTime<Utc>, milliseconds: u32, profile: CpuProfile },
     /// Signal that is sent at a time.
     Signal { name: String, at: DateTime<Utc>, state: SignalState },
 }
@@ -117,6 +124,7 @@ impl Line {
                 let longest = all.iter_mut().max_by_key(|reading| reading.changes.len());
                 longest.and_then(|reading| reading.changes.pop()).is_some()
             }
+            Self::CpuProfile { profile, .. } => profile.functions.pop().is_some(),
             Self::Waits(waits) => waits.stacks.pop().is_some(),
             Self::Sample { .. } | Self::Collection { .. } | Self::Signal { .. } => false,
         }

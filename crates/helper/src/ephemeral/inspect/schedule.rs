@@ -19,6 +19,9 @@ const FIRST_COLLECTION_AGE: Duration = Duration::from_millis(2_500);
 /// Time between two lines with the places at which the program waits. A load has 90 seconds to recover.
 const WAITS_INTERVAL: Duration = Duration::from_secs(15);
 
+/// Shortest time between the starts of two CPU profiles.
+const PROFILE_INTERVAL: Duration = Duration::from_secs(15);
+
 /// Next time of each task.
 pub(super) struct Schedule {
     /// Time between two samples.
@@ -28,6 +31,7 @@ pub(super) struct Schedule {
     print_at: Duration,
     waits_at: Duration,
     sites_at: Duration,
+    profile_at: Duration,
     collection_at: Duration,
     collections: u32,
 }
@@ -40,6 +44,7 @@ impl Schedule {
             waits_at: Duration::ZERO,
             print_at: Duration::ZERO,
             sites_at: Duration::ZERO,
+            profile_at: PROFILE_INTERVAL,
             collection_at: FIRST_COLLECTION_AGE.max(interval / 2),
             collections: 0,
         }
@@ -64,6 +69,16 @@ impl Schedule {
 
     pub(super) fn is_collection_due(&self, age: Duration) -> bool {
         age >= self.collection_at
+    }
+
+    pub(super) fn is_profile_due(&self, age: Duration) -> bool {
+        age >= self.profile_at
+    }
+
+    /// Records a CPU profile, for whose start and end the program may have paused.
+    pub(super) fn record_profile(&mut self, age: Duration, pause: Duration) {
+        let rest = (age / SERIES_PER_AGE).clamp(PROFILE_INTERVAL, MAX_SERIES_INTERVAL);
+        self.profile_at = age + rest.max(REST_FACTOR * pause).saturating_sub(self.interval / 2);
     }
 
     pub(super) fn record_print(&mut self, age: Duration) {

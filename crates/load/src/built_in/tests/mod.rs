@@ -246,6 +246,19 @@ fn empty_post_has_length_and_unlisted_redirect_is_counted() {
 }
 
 #[test]
+fn allowed_client_error_is_counted_but_rate_limit_and_server_error_fail() {
+    let send_all = |(mut http, _): (BuiltIn, _)| {
+        http.requests[0].allows_client_errors = true;
+        let Sent { tally, .. } = send(http, 1);
+        (tally.client_errors, tally.denied, tally.failures)
+    };
+    assert_eq!(send_all(http1(2, |_| Some(b"HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n".into()))), (2, 0, 0));
+    assert_eq!(send_all(http1(2, |_| Some(b"HTTP/1.1 401 No\r\nContent-Length: 0\r\n\r\n".into()))), (2, 2, 0));
+    assert_eq!(send_all(http1(2, |_| Some(b"HTTP/1.1 429 No\r\nContent-Length: 0\r\n\r\n".into()))), (0, 0, 2));
+    assert_eq!(send_all(http1(2, |_| Some(b"HTTP/1.1 500 No\r\nContent-Length: 0\r\n\r\n".into()))), (0, 0, 2));
+}
+
+#[test]
 fn requests_start_when_proxy_listens() {
     // A socket that is bound but doesn't listen refuses connections, and keeps its port.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();

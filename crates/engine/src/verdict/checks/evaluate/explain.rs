@@ -38,12 +38,18 @@ impl Evaluation<'_> {
             };
             return Some(format!("; in {unusable} of the cycles, {cause}"));
         };
-        if matches!(self.check.metric.source, MetricSource::Usage { .. }) && self.may_lack_pods(monitor) {
+        // A check over time reads each evaluation, which has all pods.
+        let reads_pods = matches!(self.check.metric.source, MetricSource::Usage { .. }) && self.timed.is_none();
+        if reads_pods && self.may_lack_pods(monitor) {
             return Some(format!("; pods may be missing, because the monitor keeps the resources of only {MAX_PODS}"));
         }
         let expected = u64::try_from((end.max(self.context.now) - start).num_milliseconds()).ok()?
             / monitor::bucket_width(monitor).max(1);
         let mut evaluations = self.samples.problems.count();
+        // The check of the judged phase reports the gaps of the run.
+        if self.check.is_reference() {
+            return None;
+        }
         if monitor.source.has_resources() && self.check.statistic != Statistic::FailureRate {
             // An evaluation can report the restarts of a pod even if its CPU, memory and disk usage are unknown.
             evaluations = evaluations.min(self.samples.values.count());

@@ -162,7 +162,7 @@ fn stored<'a>(monitor: &MonitorPlan, status: &'a RunState) -> &'a MonitorStatus 
     status.monitors().iter().find(|it| it.name == monitor.name).unwrap_or(&NOTHING_STORED)
 }
 
-/// Returns the latest state of each inspection. After a restart of the operator, the observed one is behind until its log is read.
+/// Returns the latest state of each inspection that is judged. After a restart of the operator, the observed one is behind until its log is read.
 fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservation>) -> Vec<&'a Inspection> {
     let progress = |inspection: &Inspection| {
         (inspection.all_series.len(), inspection.series(&Resource::Memory).and_then(|it| it.total.series.end()))
@@ -174,7 +174,7 @@ fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservatio
             inspections.insert(&inspection.id, inspection);
         }
     }
-    inspections.into_values().collect()
+    inspections.into_values().filter(|inspection| !inspection.is_exempt).collect()
 }
 
 /// Returns the result of the check. A leak that grows without faults leads, because it has begun first.
@@ -234,7 +234,14 @@ fn conclude_clean(
     };
     if findings.is_empty() {
         let error = measured.observation.and_then(|it| it.error.as_ref());
-        let cause = error.map_or("check the selector and the container", |it| &it.1);
+        let cause = error.map_or(
+            if measured.fields.image.is_some() {
+                "none had the image of the monitor"
+            } else {
+                "check the selector and the container"
+            },
+            |it| &it.1,
+        );
         return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
     }
     let success = describe_success(&measured.inspections, findings, measured.skipped_pods());

@@ -1,6 +1,6 @@
 //! Profiles from `/debug/pprof`, which Go programs serve, and some others with jemalloc.
 
-use std::{collections::BTreeMap, fs::File, io, net::SocketAddr, os::unix::fs::FileExt, path::Path};
+use std::{collections::BTreeMap, fs::File, io, net::SocketAddr, os::unix::fs::FileExt, path::Path, time::Duration};
 
 use soak_pprof::Frame;
 
@@ -10,9 +10,12 @@ use super::{
         protocol::{Collections, Config},
         tracker::Snapshot,
     },
-    Heap, site_name,
+    Heap,
+    functions::Functions,
+    site_name,
 };
 use crate::{ephemeral::target::Process, sockets};
+use soak_api::checkpoint::CpuProfile;
 
 const GOROUTINES: &str = "/debug/pprof/goroutine";
 const HEAP: &str = "/debug/pprof/heap";
@@ -34,6 +37,8 @@ pub(super) struct Pprof {
     remaining_requests: BTreeMap<SocketAddr, u32>,
     /// Whether the exact size of the heap is not available.
     lacks_total: bool,
+    /// Whether the program has refused a CPU profile. Go has one profiler, so a further one could keep that of the program from starting.
+    refuses_cpu_profiles: bool,
 }
 
 impl Pprof {
@@ -74,9 +79,14 @@ impl Pprof {
     /// Returns the heap after the latest collection. A program collects at least every two minutes by itself.
     pub(super) async fn heap<'a>(&mut self, config: &'a Config) -> io::Result<Heap<'a>> {
         let may_collect = config.collections == Collections::Allowed;
-        // The profile has one sample for each 512 KB, which is too coarse for a residue. Ignored sites can't be subtracted exactly.
+        // The profile has one sample for each 512 KB, which is too coarse for a residue, or for the short life of a release.
+        // Ignored sites can't be subtracted exactly.
         let mut exact = None;
-        if may_collect && config.searches_residues && config.ignore.is_empty() && !self.lacks_total {
+        if may_collect
+            && (config.searches_residues || config.profiles_cpu)
+            && config.ignore.is_empty()
+            && !self.lacks_total
+        {
             exact = self.collect_with_total().await?;
         }
         let profile = self.get(if may_collect && exact.is_none() { HEAP_AFTER_COLLECTION } else { HEAP }).await?;
@@ -94,6 +104,24 @@ impl Pprof {
         };
         self.lacks_total = total.is_none();
         Ok(total)
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "times are far below 2^53")]
+    pub(super) async fn profile_cpu(&mut self, time: Duration) -> io::Result<CpuProfile> {
+        if self.refuses_cpu_profiles {
+            return Err(io::ErrorKind::ResourceBusy.into());
+        }
+        let response = self.get(&format!("/debug/pprof/profile?seconds={}", time.as_secs())).await;
+        self.refuses_cpu_profiles = response.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidData);
+        let mut functions = Functions::default();
+        let add = |frames: &[Frame<'_>], nanoseconds: i64| {
+            let own = frames.iter().find(|frame| !is_standard(frame));
+            if let Some(frame) = own.or(frames.first()) {
+                functions.add(frame, own.is_none(), nanoseconds as f64 / 1e9);
+            }
+        };
+        soak_pprof::read(response?, "cpu", add).map_err(io::Error::other)?;
+        Ok(functions.into_profile())
     }
 
     async fn get(&self, path: &str) -> io::Result<Vec<u8>> {

@@ -1,7 +1,8 @@
-//! Heaps and goroutines, which only the runtime of a program knows.
+//! Heaps, goroutines and CPU profiles, which only the runtime of a program knows.
 //!
 //! This folder may use the processes of the target, and the trackers of the inspector.
 
+mod functions;
 mod go;
 mod jvm;
 mod node;
@@ -9,6 +10,7 @@ mod recognition;
 mod signal;
 mod thread_dump;
 mod v8;
+mod v8_cpu;
 
 use std::{
     io,
@@ -30,6 +32,9 @@ use soak_api::checkpoint::{GapCause, Resource, Runtime, WaitGroup};
 const START_TIME: Duration = Duration::from_secs(10);
 /// Factor by which the requests to a Go program take longer than its pauses, because it collects while it runs.
 const CONCURRENCY_OF_GO: u32 = 10;
+
+/// Duration of a CPU profile.
+const PROFILE_TIME: Duration = Duration::from_secs(4);
 
 /// Objects that are in use after a collection.
 struct Heap<'a> {
@@ -181,6 +186,21 @@ impl Program {
         if self.runtime == Runtime::Go { elapsed / CONCURRENCY_OF_GO } else { elapsed }
     }
 
+    /// Prints a CPU profile if the heap of the runtime is measured already. Returns the time for which the program may have paused.
+    pub(super) async fn profile_cpu(&mut self) -> Duration {
+        let (at, started) = (Utc::now().trunc_subsecs(3), Instant::now());
+        let profile = match (&mut self.client, self.runtime) {
+            (Some(Client::Pprof(pprof)), Runtime::Go) => pprof.profile_cpu(PROFILE_TIME).await,
+            (Some(Client::Node(debugger)), _) => debugger.profile_cpu(PROFILE_TIME).await,
+            _ => return Duration::ZERO,
+        };
+        let elapsed = started.elapsed();
+        if let Ok(profile) = profile {
+            print(Line::CpuProfile { at, milliseconds: elapsed.as_millis().try_into().unwrap_or(u32::MAX), profile });
+        }
+        if self.runtime == Runtime::Go { Duration::ZERO } else { elapsed.saturating_sub(PROFILE_TIME) }
+    }
+
     /// Returns the largest groups of the threads of a JVM whose heap the inspector measures.
     pub(super) fn thread_stacks(&self, processes: &[Process]) -> Option<Vec<WaitGroup>> {
         let Some(Client::Jvm(attach)) = &self.client else { return None };
@@ -214,10 +234,14 @@ fn note_similar_processes(trackers: &mut Trackers, profiled: &Process, all: &[Pr
 
 /// Returns the name of a site, such as `main.auditTrail (audit.go:21)`.
 fn site_name(frame: &soak_pprof::Frame<'_>) -> String {
-    // The files of packages have common names, such as `index.js`.
-    let file = match frame.file.rsplit_once("node_modules/") {
-        Some((_, path)) => path,
-        None => frame.file.rsplit('/').next().unwrap_or_default(),
-    };
+    let file = file_name(&frame.file);
     if file.is_empty() { frame.function.to_string() } else { format!("{} ({file}:{})", frame.function, frame.line) }
+}
+
+fn file_name(path: &str) -> &str {
+    // The files of packages have common names, such as `index.js`.
+    match path.rsplit_once("node_modules/") {
+        Some((_, path)) => path,
+        None => path.rsplit('/').next().unwrap_or_default(),
+    }
 }

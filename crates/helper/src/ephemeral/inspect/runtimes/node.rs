@@ -1,4 +1,4 @@
-//! Heap of Node.js, through the protocol of its debugger.
+//! Heap and CPU of Node.js, through the protocol of its debugger.
 //!
 //! V8 has one sampling heap profiler for each program, and the end of the session that has started it stops it. A session that only reads
 //! stops nothing. So the inspector starts the profiler only if the program doesn't use it.
@@ -22,9 +22,10 @@ use super::{
     super::{descriptors, http, protocol::Config, tracker::Snapshot},
     Heap, Obstacle,
     signal::Opener,
-    v8,
+    v8, v8_cpu,
 };
 use crate::{ephemeral::target::Process, sockets::Socket};
+use soak_api::checkpoint::CpuProfile;
 
 /// Port of the debugger unless an option names another one.
 const DEFAULT_PORT: u16 = 9_229;
@@ -177,6 +178,27 @@ impl Debugger {
         // The profile lacks the objects that are older than the profiler.
         snapshot.total = used_size;
         Ok(Heap { snapshot, limit: limit.result.value })
+    }
+
+    /// Returns a CPU profile. Each session has its own profiler, so one of the program keeps running.
+    pub(super) async fn profile_cpu(&mut self, time: Duration) -> io::Result<CpuProfile> {
+        let profile = self.record_cpu(time).await;
+        if profile.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::ConnectionAborted) {
+            self.session = None;
+        }
+        profile
+    }
+
+    async fn record_cpu(&mut self, time: Duration) -> io::Result<CpuProfile> {
+        let session = self.session.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        session.call::<IgnoredAny>("Profiler.enable", json!({})).await?;
+        // A profiler whose start was late still runs, and rejects this request.
+        let interval = json!({"interval": v8_cpu::SAMPLING_MICROSECONDS});
+        session.request::<IgnoredAny>("Profiler.setSamplingInterval", interval).await?;
+        session.call::<IgnoredAny>("Profiler.start", json!({})).await?;
+        _ = timeout(time, self.allow_exit()).await;
+        let session = self.session.as_mut().ok_or(io::ErrorKind::NotConnected)?;
+        Ok(session.call::<v8_cpu::Stopped>("Profiler.stop", json!({})).await?.into_profile())
     }
 
     /// Disconnects when the program is about to exit.

@@ -30,12 +30,20 @@ struct Node {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct CallFrame {
+pub(super) struct CallFrame {
     function_name: String,
     url: String,
     /// Line of the start of the function, counted from 0.
     #[serde(default)]
     line_number: i64,
+}
+
+impl CallFrame {
+    pub(super) fn frame(&self) -> Frame<'_> {
+        let function = if self.function_name.is_empty() { "anonymous function" } else { &self.function_name };
+        let line = self.line_number.saturating_add(1).try_into().unwrap_or(0);
+        Frame { function: function.into(), file: self.url.trim_start_matches("file://").into(), line }
+    }
 }
 
 /// Parses a message of the debugger, which can be deeper than `serde_json` allows by default.
@@ -67,18 +75,14 @@ impl Sampled {
     }
 }
 
-fn is_program(file: &str) -> bool {
+pub(super) fn is_program(file: &str) -> bool {
     !file.is_empty() && !file.starts_with("node:")
 }
 
 impl Node {
     /// Adds this node and its children. `frames` are its callers, innermost first.
     fn add_to<'a>(&'a self, snapshot: &mut Snapshot<'_>, frames: &mut Vec<Frame<'a>>) {
-        let CallFrame { function_name, url, line_number } = &self.call_frame;
-        let function = if function_name.is_empty() { "anonymous function" } else { function_name };
-        let file = url.trim_start_matches("file://");
-        let line = line_number.saturating_add(1).try_into().unwrap_or(0);
-        frames.insert(0, Frame { function: function.into(), file: file.into(), line });
+        frames.insert(0, self.call_frame.frame());
         if self.self_size > 0.0 {
             let own = frames.iter().find(|frame| is_program(&frame.file));
             snapshot.add_stack(&site_name(own.unwrap_or(&frames[0])), own.is_none(), self.self_size, frames);

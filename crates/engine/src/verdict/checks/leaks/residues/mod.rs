@@ -76,7 +76,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
             calm_delay: if is_judged { TimeDelta::zero() } else { CALM_DELAY },
             requests_per_second: requests_per_second(&status.loads),
         };
-        for container in containers {
+        for container in containers.iter().filter(|container| !container.inspection.is_exempt) {
             situation.add_readings(residues, container);
         }
         drop_unneeded(residues, inspections, observation);

@@ -114,6 +114,7 @@ impl Replay<'_> {
             failure: None,
             finished_at: None,
             loads: None,
+            cpu: std::collections::BTreeMap::new(),
         });
         let observations = self.observations();
         super::advance(&self.plan, &mut self.status, &Context::new(&self.world.run, &observations, until));
