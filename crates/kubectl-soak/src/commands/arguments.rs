@@ -86,7 +86,7 @@ pub(super) enum Command {
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
     /// Print a soak for a Deployment, StatefulSet or DaemonSet, with its service account and roles. It changes nothing in the cluster.
-    Init(InitOptions),
+    Init(Box<InitOptions>),
     /// Start a run from a template or a file.
     Run {
         /// Name of the template.

@@ -546,6 +546,7 @@ mod tests {
             }],
             current_section: Some(SectionStatus {
                 loads: None,
+                cpu: std::collections::BTreeMap::new(),
                 section: SectionKind::Cycle,
                 cycle: 8,
                 started_at: at(9, 0),

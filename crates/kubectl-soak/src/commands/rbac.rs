@@ -36,6 +36,7 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
 pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
     let operator_arguments = super::doctor::operator_arguments(cluster).await;
     let workload = init::Workload::read(cluster, &options.workload, &operator_arguments).await?;
+    let workload = workload.with_description(cluster, &options.shape).await?;
     let soak = init::Soak::new(&workload, &options.shape)?;
     let roles = roles(&manifest::parse("the soak", &soak.manifest)?, Some(cluster), &Target::default()).await?;
     print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;

@@ -56,6 +56,10 @@ impl Fault {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection(BTreeSet<Fault>);
 
+impl Selection {
+    pub(super) const NONE: Self = Self(BTreeSet::new());
+}
+
 impl Default for Selection {
     fn default() -> Self {
         Self([Fault::Restart, Fault::Kill].into())
@@ -159,6 +163,9 @@ fn find_obstacle(
     if fault.is_network() {
         let NetworkMode::Impossible(obstacle) = &workload.network_mode else { return None };
         return Some(obstacle.clone());
+    }
+    if matches!(fault, Fault::Abort | Fault::Burst) && traffic.is_ok_and(|traffic| !traffic.has_safe_request()) {
+        return Some("the load has no request with GET or HEAD".into());
     }
     match (traffic.map(|traffic| &traffic.request), fault) {
         (Err(cause), _) => Some(cause.to_owned()),

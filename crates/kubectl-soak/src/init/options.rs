@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use super::{
+    credentials::{SecretHeader, SecretKey},
     faults::Selection,
+    openapi::Method,
     script::{Script, Tool},
 };
 use soak_api::{Duration, spec::load::MAX_RATE};
@@ -11,13 +13,17 @@ use soak_api::{Duration, spec::load::MAX_RATE};
 /// Options that adapt the soak.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Shape {
-    /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. Defaults to 5m, and to about 15m with --faults all.
+    /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. Defaults to 5m, to about 10m with --new-image,
+    /// and to about 15m with --faults all.
     #[arg(long)]
     pub duration: Option<Duration>,
     /// Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill.
-    /// A minus leaves one out, as in all,-burst. Defaults to restart,kill.
+    /// A minus leaves one out, as in all,-burst. Defaults to restart,kill, and to no fault with --new-image.
     #[arg(long, value_name = "LIST", allow_hyphen_values = true)]
     pub faults: Option<Selection>,
+    /// Image of a release. The soak rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
+    #[arg(long, value_name = "IMAGE")]
+    pub new_image: Option<String>,
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub schedule: Option<String>,
@@ -27,9 +33,23 @@ pub struct Shape {
     /// Name or number of the port that gets the load. Defaults to the one for clients.
     #[arg(long)]
     pub port: Option<String>,
-    /// Path that the load gets with HTTP. Defaults to that of a probe of the port.
+    /// Path that the load gets with HTTP. Can be repeated. Each request replaces `{n}` with a new number, and `{uuid}` with a random UUID.
+    /// Defaults to the path of a probe of the port.
     #[arg(long, conflicts_with = "script")]
-    pub path: Option<String>,
+    pub path: Vec<String>,
+    /// Description of the API whose operations the load sends: a file, or a path of the service such as /openapi.json. It can have the
+    /// version 2.0, 3.0 or 3.1, as JSON or YAML.
+    #[arg(long, value_name = "FILE|PATH", conflicts_with = "script")]
+    pub openapi: Option<String>,
+    /// Methods of the operations that the load sends, separated by commas. Defaults to GET,HEAD.
+    #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
+    pub methods: Vec<Method>,
+    /// Key of a Secret with a bearer token for the requests of the load.
+    #[arg(long, value_name = "SECRET/KEY", conflicts_with = "script")]
+    pub token_from: Option<SecretKey>,
+    /// Header of the requests of the load, with the key of a Secret that has its value. Can be repeated.
+    #[arg(long, value_name = "NAME=SECRET/KEY", conflicts_with = "script")]
+    pub header_from: Vec<SecretHeader>,
     /// Script for k6 that sends the load. The variable `BASE_URL` has the URL of the Service.
     #[arg(long, value_name = "FILE", group = "script")]
     pub k6: Option<PathBuf>,
@@ -42,6 +62,15 @@ pub struct Shape {
 }
 
 impl Shape {
+    pub(super) fn methods(&self) -> &[Method] {
+        if self.methods.is_empty() { &[Method::Get, Method::Head] } else { &self.methods }
+    }
+
+    /// Returns the names of the headers whose values come from Secrets.
+    pub(super) fn secret_headers(&self) -> Vec<&str> {
+        let token = self.token_from.as_ref().map(|_| "Authorization");
+        self.header_from.iter().map(|header| header.name.as_str()).chain(token).collect()
+    }
     pub(super) fn read_script(&self) -> Result<Option<Script>, String> {
         let k6 = self.k6.as_ref().map(|path| (Tool::K6, path));
         let script = k6.or(self.locust.as_ref().map(|path| (Tool::Locust, path)));

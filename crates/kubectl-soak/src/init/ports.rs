@@ -122,6 +122,12 @@ impl<'a> Port<'a> {
         format!("{}:{}", self.service.name_any(), if self.is_headless() { self.target } else { self.spec.port })
     }
 
+    /// Returns the name under which the API server passes requests on to the port.
+    pub(super) fn proxy_name(&self) -> String {
+        let scheme = if self.protocol() == Protocol::Https { "https" } else { "http" };
+        format!("{scheme}:{}:{}", self.service.name_any(), self.spec.port)
+    }
+
     pub(super) fn is_headless(&self) -> bool {
         self.service.spec.as_ref().is_some_and(|spec| spec.cluster_ip.as_deref() == Some("None"))
     }

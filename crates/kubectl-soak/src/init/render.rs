@@ -3,7 +3,11 @@
 use minijinja::{Environment, context, syntax::SyntaxConfig, value::Serde};
 use serde_json::{Value, json};
 
-use super::{Design, dependencies, traffic::Traffic};
+use super::{
+    Design, dependencies,
+    timetable::{PAUSE_SECONDS, WARM_UP_SECONDS},
+    traffic::Traffic,
+};
 use crate::access::scalar;
 use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE, text};
 use soak_plan::permissions::referenced_secrets;
@@ -14,25 +18,22 @@ const MAX_TARGETS: u64 = 4;
 const RATE_PER_WORKER: u32 = 2_000;
 /// Lowest rate at which a minute has enough requests for the 99th percentile.
 const MIN_RATE_FOR_P99: u32 = 5;
+/// Time for slow rollouts, after which the old image returns even if its run hangs.
+const RELEASE_MARGIN_SECONDS: u64 = 7_200;
 const MEBIBYTE: f64 = 1_048_576.0;
 
 /// Returns the run or the schedule.
 pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> {
-    let Design { workload, shape, name, rate, traffic, script, faults, times } = design;
+    let Design { workload, shape, name, rate, traffic, script, release, faults, times } = design;
     let serve = times.serve_seconds;
     // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
     let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
     let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
     let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
-    let mut environment = Environment::new();
-    environment
-        .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
-    environment.add_filter("text", |text: &str| scalar(&text.replace("${", "$${")));
-    environment.add_filter("literal", |text: &str| scalar(text));
-    environment.add_template("load", include_str!("load.yaml.j2"))?;
-    environment.add_template("faults", include_str!("faults.yaml.j2"))?;
-    environment.add_template("run", include_str!("run.yaml.j2"))?;
-    environment.add_template("soak", include_str!("soak.yaml.j2"))?;
+    let lifetime = serve + if release.is_some() { WARM_UP_SECONDS } else { 0 };
+    let omitted: usize = traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
+    let operations = (omitted > 0).then(|| format!("{omitted} of the operations of the API (the manifest lists them)"));
+    let environment = environment()?;
     let values = context! {
         name,
         namespace => &workload.namespace,
@@ -40,11 +41,17 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         duration => Duration::from_secs(times.total_seconds).to_string(),
         cycles => times.cycles,
         faults => minijinja::Value::from(Serde(&faults.repeated)),
-        not_tested => faults.omitted.iter().map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
+        not_tested => faults.omitted.iter().chain(&operations).map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
         network_mode => workload.network_mode.to_string(),
         targets => MAX_TARGETS,
         targets_all => workload.replicas() <= MAX_TARGETS,
         calm => Duration::from_secs(times.calm_seconds).to_string(),
+        pause => Duration::from_secs(PAUSE_SECONDS).to_string(),
+        release => minijinja::Value::from(Serde(release)),
+        warm_up => Duration::from_secs(WARM_UP_SECONDS).to_string(),
+        release_limit => Duration::from_secs(2 * times.total_seconds + RELEASE_MARGIN_SECONDS).to_string(),
+        token => minijinja::Value::from(Serde(&shape.token_from)),
+        secret_headers => minijinja::Value::from(Serde(&shape.header_from)),
         has_load => design.has_load(),
         rate => *rate,
         connection_lifetime => if *rate <= MAX_CONNECTION_RATE / 2 { "1ms" } else { "1s" },
@@ -66,7 +73,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         error_percent => 500_u64.div_ceil(serve).max(2),
         inspects => workload.inspection_obstacle.is_none(),
         // A heap has a sample in every second interval. A short run needs twice as many as a decision does, because inspectors can start late.
-        leak_interval => (serve < 250).then(|| Duration::from_secs((serve / 50).max(1)).to_string()),
+        leak_interval => (lifetime < 250).then(|| Duration::from_secs((lifetime / 50).max(1)).to_string()),
         interval => Duration::from_secs((serve / 24).clamp(5, 60)).to_string(),
         has_growth_check => design.has_growth_check(),
         has_log_monitor => design.has_log_monitor(),
@@ -75,6 +82,21 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     };
     let run = environment.get_template("run")?.render(&values)?;
     environment.get_template("soak")?.render(context! { run => run.trim_end(), ..values })
+}
+
+fn environment() -> Result<Environment<'static>, minijinja::Error> {
+    let mut environment = Environment::new();
+    environment
+        .set_syntax(SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).keep_trailing_newline(true).build()?);
+    environment.add_filter("text", |text: &str| scalar(&text.replace("${", "$${")));
+    environment.add_filter("literal", |text: &str| scalar(text));
+    environment.add_template("load", include_str!("load.yaml.j2"))?;
+    environment.add_template("faults", include_str!("faults.yaml.j2"))?;
+    environment.add_template("rollout", include_str!("rollout.yaml.j2"))?;
+    environment.add_template("rollback", include_str!("rollback.yaml.j2"))?;
+    environment.add_template("run", include_str!("run.yaml.j2"))?;
+    environment.add_template("soak", include_str!("soak.yaml.j2"))?;
+    Ok(environment)
 }
 
 /// Returns the ConfigMap with the files of the script as a YAML document, or nothing.

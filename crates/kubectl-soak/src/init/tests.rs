@@ -18,7 +18,7 @@ fn typed<T: DeserializeOwned>(object: Value) -> T {
     serde_json::from_value(object).unwrap()
 }
 
-fn shop() -> Workload {
+pub(super) fn shop() -> Workload {
     let container = json!({
         "name": "web", "ports": [{"name": "web", "containerPort": 9_000}], "resources": {"limits": {"memory": "1Gi"}},
         "readinessProbe": {"httpGet": {"path": "/ready?a=${b}", "port": "web"}, "timeoutSeconds": 2},
@@ -49,6 +49,7 @@ fn shop() -> Workload {
         config_maps: Vec::new(),
         inspection_obstacle: None,
         network_mode: inspection::NetworkMode::EphemeralContainer,
+        description: None,
     }
 }
 
@@ -77,7 +78,7 @@ fn serving(ports: &Value) -> Workload {
 }
 
 /// Returns the manifest, which must be valid without a warning, and the weaknesses.
-fn generate(workload: &Workload, shape: &Shape) -> (Value, String) {
+pub(super) fn generate(workload: &Workload, shape: &Shape) -> (Value, String) {
     let soak = Soak::new(workload, shape).unwrap();
     let manifests = manifest::parse("soak.yaml", &(soak.header + &soak.manifest)).unwrap();
     let checked = validate::validate(&manifests, false).pop().unwrap();
@@ -124,7 +125,7 @@ fn steps(run: &Value) -> Vec<String> {
 fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", None));
     let expected = "serve/serve faults/stall faults/reset faults/dead-connections faults/burst faults/abort faults/connect-and-close \
-                    faults/unknown-paths calm/calm restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
+                    faults/unknown-paths calm/calm calm/no-requests restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
@@ -145,7 +146,7 @@ fn list_selects_faults() {
     let steps = |list| steps(&generate(&shop(), &with_faults(list, None)).0).join(" ");
     assert_eq!(
         steps("abort,dead-connections,-abort"),
-        "serve/serve faults/dead-connections faults/reconnect calm/calm"
+        "serve/serve faults/dead-connections faults/reconnect calm/calm calm/no-requests"
     );
     assert_eq!(steps("kill"), "serve/serve kill/kill kill/settle");
     assert!(!steps("all, -burst").contains("burst") && steps("all,-kill").ends_with("old-pods-stop"));
@@ -294,8 +295,11 @@ fn undecided_port_is_named_and_options_choose() {
     let workload = serving(&json!([{"port": 1_883, "name": "mqtt"}, {"port": 5_672, "name": "amqp"}]));
     let (run, hints) = generate(&workload, &shape("5m"));
     assert!(run["spec"]["loads"].is_null() && hints.contains("1883 (mqtt), 5672 (amqp) with --port"), "{hints}");
-    let with =
-        |port: &str, path: Option<&str>| Shape { port: Some(port.into()), path: path.map(Into::into), ..shape("5m") };
+    let with = |port: &str, path: Option<&str>| Shape {
+        port: Some(port.into()),
+        path: path.into_iter().map(Into::into).collect(),
+        ..shape("5m")
+    };
     assert_eq!(generate(&workload, &with("amqp", None)).0["spec"]["loads"][0]["tcp"]["address"], "shop:5672");
     let (run, _) = generate(&workload, &with("1883", Some("/a b")));
     assert_eq!(
@@ -378,4 +382,67 @@ fn wrong_arguments_name_cure() {
         assert!(valid.parse::<WorkloadRef>().is_ok(), "{valid}");
     }
     assert!(["shop", "pod/a", "deploy/", "deploy/a/b"].iter().all(|it| it.parse::<WorkloadRef>().is_err()));
+}
+
+fn release(faults: Option<&str>) -> Shape {
+    Shape {
+        new_image: Some("example/shop:1.43".into()),
+        faults: faults.map(|it| it.parse().unwrap()),
+        ..Shape::default()
+    }
+}
+
+fn phases(run: &Value) -> String {
+    let names = run["spec"]["phases"].as_array().unwrap().iter().map(|phase| phase["name"].as_str().unwrap());
+    names.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn release_is_measured_between_two_periods_of_old_version() {
+    let (run, hints) = generate(&shop(), &release(None));
+    assert_eq!(phases(&run), "prepare old rollout new rollback after-rollback");
+    assert!(hints.contains("about 10 minutes") && hints.contains("no data that the new one has migrated"), "{hints}");
+    let checks = run["spec"]["criteria"]["checks"].as_array().unwrap();
+    let compared = checks.iter().filter(|check| check["comparedWith"]["phases"] == json!(["old", "after-rollback"]));
+    assert_eq!(compared.count(), 4);
+    assert!(checks[0].get("outside").is_none(), "no request may fail in the rollout");
+    assert_eq!(
+        run["spec"]["monitors"][1]["podLeaks"]["image"], "example/shop:1.43",
+        "a leak of the old version must not block its fix"
+    );
+
+    let (run, _) = generate(&shop(), &release(Some("all")));
+    assert_eq!(phases(&run), "prepare old rollout new faults calm restart kill rollback after-rollback");
+}
+
+#[test]
+fn release_works_for_each_kind_of_workload() {
+    let mut single = shop();
+    single.pods.replicas = 1;
+    let (run, _) = generate(&single, &release(None));
+    assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phases": ["prepare", "rollout", "rollback"]}));
+    let uninspected = Workload { inspection_obstacle: Some("a policy forbids it".into()), ..shop() };
+    for workload in [
+        single,
+        uninspected,
+        Workload { services: Vec::new(), ..shop() },
+        Workload { kind: Kind::StatefulSet, ..shop() },
+    ] {
+        for faults in [None, Some("all"), Some("kill")] {
+            generate(&workload, &release(faults));
+        }
+    }
+}
+
+#[test]
+fn release_that_can_test_nothing_is_refused() {
+    let error = |workload: &Workload, image: &str| {
+        Soak::new(workload, &Shape { new_image: Some(image.into()), ..Shape::default() }).err().unwrap().to_string()
+    };
+    let mut workload = shop();
+    workload.pods.template.spec.as_mut().unwrap().containers[0].image = Some("shop:1".into());
+    assert!(error(&workload, "shop:1").contains("has this image already"));
+    assert!(error(&workload, "shop:2' || true").contains("must be the reference of an image"));
+    workload.pods.strategy = Strategy::OnDelete;
+    assert!(error(&workload, "shop:2").contains("would replace no pod"));
 }

@@ -1,28 +1,33 @@
-//! The request that the load of a generated soak sends to a port.
+//! The requests that the load of a generated soak sends to a port.
 
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::Serialize;
 use serde_json::json;
 
-use super::ports::{Port, Protocol};
+use super::{
+    Shape,
+    openapi::{self, Document, Omissions, Wishes},
+    ports::{Port, Protocol},
+    requests::{Expectation, HttpRequest, MAX_REQUESTS, Requests, encode_path},
+};
 
-/// Characters that the path of a probe can have, but a URL can't.
-const UNSAFE_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
 /// Highest limit of the latency, in seconds. A request ends after twice that time.
 const MAX_SECONDS: i32 = 5;
+/// Name of the only request of a load.
+const ONLY_NAME: &str = "request";
 
 /// Requests to a Service.
 #[derive(Debug, Serialize)]
 pub(super) struct Traffic {
     pub address: String,
-    /// URL without a path, for scripts.
+    /// URL without a path.
     pub base_url: String,
     pub request: Request,
+    /// Operations of the description that the load leaves out.
+    #[serde(skip)]
+    pub omissions: Omissions,
     /// Number of the port in the pods.
     pod_port: i32,
     has_tls: bool,
-    /// Whether a probe or the user has named the request. Otherwise, any answer of the application counts.
-    is_known: bool,
     /// Whether clients find the pods through DNS, whose answers are cached.
     pub is_headless: bool,
     /// Time after which the workload itself considers a response too late.
@@ -32,45 +37,63 @@ pub(super) struct Traffic {
 #[derive(Debug, Serialize)]
 #[serde(tag = "protocol", rename_all = "lowercase")]
 pub(super) enum Request {
-    Http { url: String, path: String, is_http2: bool, headers: Vec<(String, String)> },
-    Grpc { body: Option<String> },
+    Http {
+        requests: Requests,
+        is_http2: bool,
+        /// Headers of the probe.
+        headers: Vec<(String, String)>,
+    },
+    Grpc {
+        body: Option<String>,
+        /// Whether a probe shows that the server has the method. Otherwise, any answer of the application counts.
+        is_known: bool,
+    },
     Tcp,
 }
 
 impl Traffic {
-    /// Returns the request of the port's probe. A `path` replaces it, and means that the port speaks HTTP.
-    pub(super) fn new(port: &Port<'_>, path: Option<&str>) -> Self {
+    /// Returns the request of the port's probe. Paths and a description replace it, and mean that the port speaks HTTP.
+    pub(super) fn new(port: &Port<'_>, shape: &Shape, description: Option<&Document>) -> Result<Self, String> {
         let (address, protocol, probe) = (port.address(), port.protocol(), port.probe());
         let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
-        let base_url = format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" });
-        let request = match (protocol, path) {
-            (Protocol::Tcp, None) => Request::Tcp,
-            (Protocol::Grpc, None) => {
+        let (mut requests, omissions) = read_requests(shape, description)?;
+        let request = match protocol {
+            Protocol::Tcp if requests.all.is_empty() => Request::Tcp,
+            Protocol::Grpc if requests.all.is_empty() => {
                 let service = grpc.and_then(|probe| probe.service.as_deref()).filter(|name| !name.is_empty());
-                Request::Grpc { body: service.map(|name| json!({"service": name}).to_string()) }
+                let body = service.map(|name| json!({"service": name}).to_string());
+                Request::Grpc { body, is_known: http.is_some() || grpc.is_some() }
             }
             _ => {
-                let path = path.or(http.and_then(|probe| probe.path.as_deref())).unwrap_or_default();
-                let headers = http.into_iter().flat_map(|probe| probe.http_headers.iter().flatten());
-                let path = format!("/{}", utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL));
-                Request::Http {
-                    url: format!("{base_url}{path}"),
-                    path,
-                    is_http2: protocol == Protocol::Http2,
-                    headers: headers.map(|header| (header.name.clone(), header.value.clone())).collect(),
+                if requests.all.is_empty() {
+                    let is_known = http.is_some() || grpc.is_some();
+                    requests.add(HttpRequest {
+                        name: ONLY_NAME.into(),
+                        path: encode_path(http.and_then(|probe| probe.path.as_deref()).unwrap_or_default()),
+                        expectation: if is_known { Expectation::Success } else { Expectation::AnyAnswer },
+                        ..HttpRequest::default()
+                    });
                 }
+                let headers = http.into_iter().flat_map(|probe| probe.http_headers.iter().flatten());
+                let headers = headers
+                    .filter(|header| !shape.secret_headers().iter().any(|it| it.eq_ignore_ascii_case(&header.name)));
+                let headers = headers.map(|header| (header.name.clone(), header.value.clone())).collect();
+                Request::Http { requests, is_http2: protocol == Protocol::Http2, headers }
             }
         };
-        Self {
+        if matches!(request, Request::Tcp) && !shape.secret_headers().is_empty() {
+            return Err(format!("credentials need HTTP, but {address} is not known to speak it; add --path"));
+        }
+        Ok(Self {
             has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
-            is_known: path.is_some() || http.is_some() || grpc.is_some(),
             is_headless: port.is_headless(),
             pod_port: port.target,
             timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
+            base_url: format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" }),
             address,
-            base_url,
             request,
-        }
+            omissions,
+        })
     }
 
     pub(super) const fn is_tcp(&self) -> bool {
@@ -79,9 +102,17 @@ impl Traffic {
 
     /// Returns a sentence that lets the user check the choice.
     pub(super) fn describe(&self) -> String {
-        let address = &self.address;
+        let Self { address, base_url, .. } = self;
         match &self.request {
-            Request::Http { url, .. } => format!("The load gets {url}. To change that, use --port and --path."),
+            Request::Http { requests, .. } => match &requests.all[..] {
+                [HttpRequest { path, method: None, .. }] => {
+                    format!("The load gets {base_url}{path}. To change that, use --port and --path.")
+                }
+                all => format!(
+                    "The load sends {} different requests to {base_url}. To change that, use --port.",
+                    all.len()
+                ),
+            },
             Request::Grpc { .. } => {
                 format!("The load calls the gRPC health check of {address}. To change that, use --port.")
             }
@@ -90,4 +121,31 @@ impl Traffic {
             ),
         }
     }
+
+    /// Returns whether the faults of clients can repeat a request, which they do only with `GET` and `HEAD`.
+    pub(super) fn has_safe_request(&self) -> bool {
+        let Request::Http { requests, .. } = &self.request else { return true };
+        requests.all.iter().any(|request| request.method.as_deref().is_none_or(|method| method == "HEAD"))
+    }
+}
+
+/// Returns the requests that the user has chosen.
+fn read_requests(shape: &Shape, description: Option<&Document>) -> Result<(Requests, Omissions), String> {
+    if shape.path.len() > MAX_REQUESTS {
+        return Err(format!("--path: a load has at most {MAX_REQUESTS} requests"));
+    }
+    let mut requests = Requests::default();
+    for path in &shape.path {
+        let is_only = shape.path.len() == 1 && description.is_none();
+        requests.add_path(&if is_only { ONLY_NAME.into() } else { format!("GET {path}") }, path);
+    }
+    let Some(document) = description else { return Ok((requests, Omissions::new())) };
+    let wishes = Wishes { methods: shape.methods(), headers: &shape.secret_headers() };
+    let omissions = openapi::add_requests(document, wishes, &mut requests);
+    if requests.all.is_empty() {
+        let reasons: Vec<&str> = omissions.keys().map(String::as_str).take(3).collect();
+        let cause = if reasons.is_empty() { "the document has no paths".into() } else { reasons.join("; ") };
+        return Err(format!("--openapi: no operation can be sent: {cause}"));
+    }
+    Ok((requests, omissions))
 }

@@ -8,7 +8,12 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     let (container, replicas) = (workload.container(), workload.replicas());
     // The nodes determine the pods of a DaemonSet, and drains leave them alone.
     let (serves, is_scaled) = (has_load || has_clients(workload), workload.kind != Kind::DaemonSet);
-    let restart = if workload.can_restart() { "restart" } else { "kill" };
+    let (restart, serve) = match &design.release {
+        Some(_) => ("new-pods", "new"),
+        None if workload.can_restart() => ("restart", "serve"),
+        None => ("kill", "serve"),
+    };
+    let with_kill = |proof: &str| if design.faults.kills { proof.to_owned() } else { "The fault kill would test that.".to_owned() };
     let fails = |step: &str| {
         if has_load {
             format!("The step {step} shows how many requests fail.")
@@ -23,7 +28,7 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     add(
         is_scaled && replicas == 1,
         "There is only one replica, so each deleted pod is an outage",
-        "The step kill measures how long it lasts.",
+        &with_kill("The step kill measures how long it lasts."),
     );
     add(
         serves && container.is_none_or(|it| it.readiness_probe.is_none()),
@@ -45,30 +50,30 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     add(
         !workload.can_restart(),
         "A change of the template replaces no pod, so the soak has no rolling restart",
-        "The step kill replaces single pods.",
+        &with_kill("The step kill replaces single pods."),
     );
     add(
         workload.memory_limit().is_none(),
         "There is no memory limit, so a leak can exhaust the node",
-        "The step serve shows whether the memory grows.",
+        &format!("The step {serve} shows whether the memory grows."),
     );
     match workload.budget() {
         _ if !is_scaled => {}
         None => add(
             replicas > 1,
             "There is no disruption budget, so drains can stop all pods together",
-            "The step kill shows what the loss of one costs.",
+            &with_kill("The step kill shows what the loss of one costs."),
         ),
         Some((name, 0)) => add(
             true,
             &format!("The disruption budget {name} blocks each drain"),
-            "The step kill shows whether a pod can be spared.",
+            &with_kill("The step kill shows whether a pod can be spared."),
         ),
         Some((name, allowed)) => {
             add(
                 replicas > 1 && allowed >= replicas,
                 &format!("The disruption budget {name} allows all pods to stop"),
-                &fails("kill"),
+                &with_kill(&fails("kill")),
             );
         }
     }

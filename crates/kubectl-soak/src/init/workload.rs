@@ -15,8 +15,9 @@ use kube::{Resource, core::SelectorExt};
 use serde::de::DeserializeOwned;
 
 use super::{
-    dependencies,
+    Shape, dependencies,
     inspection::{self, NetworkMode},
+    openapi::{self, Document},
     ports::is_monitoring,
 };
 use crate::{
@@ -159,6 +160,8 @@ pub struct Workload {
     /// Reason why a `podLeaks` monitor can't inspect the pods.
     pub(super) inspection_obstacle: Option<String>,
     pub(super) network_mode: NetworkMode,
+    /// Description of the API of the pods.
+    pub(super) description: Option<Document>,
 }
 
 impl Workload {
@@ -192,6 +195,7 @@ impl Workload {
             config_maps,
             inspection_obstacle: None,
             network_mode: NetworkMode::EphemeralContainer,
+            description: None,
         };
         let mut config_maps = Vec::new();
         for name in workload.container().into_iter().flat_map(dependencies::config_maps).collect::<BTreeSet<_>>() {
@@ -201,6 +205,15 @@ impl Workload {
         let inspection_obstacle = inspection::find_obstacle(cluster, &workload).await;
         let network_mode = inspection::find_network_mode(cluster, &workload, operator_arguments).await;
         Ok(Self { config_maps, inspection_obstacle, network_mode, ..workload })
+    }
+
+    /// Adds the description of the API that `--openapi` names.
+    pub async fn with_description(self, cluster: &Cluster, shape: &Shape) -> Result<Self, CliError> {
+        let Some(source) = &shape.openapi else { return Ok(self) };
+        match openapi::source::read(cluster, &self, shape.port.as_deref(), source).await {
+            Ok(document) => Ok(Self { description: Some(document), ..self }),
+            Err(problem) => Err(CliError::InvalidWorkload(format!("--openapi: {source}: {problem}"))),
+        }
     }
 
     /// Returns the spec of the pods.

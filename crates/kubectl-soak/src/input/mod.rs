@@ -9,4 +9,4 @@ pub(crate) mod migration;
 pub(crate) mod parameters;
 pub(crate) mod runs;
 pub(crate) mod schema;
-mod text;
+pub(crate) mod text;

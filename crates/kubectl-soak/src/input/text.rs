@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 /// # Errors
 ///
 /// Returns the number of the first line that can't be decoded.
-pub(super) fn decode(bytes: &[u8]) -> Result<String, u64> {
+pub(crate) fn decode(bytes: &[u8]) -> Result<String, u64> {
     let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
     let is_in_value = |line: &str| {
         let before = line.split_once(char::REPLACEMENT_CHARACTER).map(|(before, _)| before.trim_start());

@@ -143,6 +143,7 @@ fn section_record(
     }
     CycleRecord {
         loads: Vec::new(),
+        cpu: std::collections::BTreeMap::new(),
         schema: CycleSchema::V1,
         run: run.clone(),
         section,

@@ -12,7 +12,7 @@ use crate::report::{
 use soak_analysis::{Association, Failures, associations};
 use soak_api::{
     Reason,
-    checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState},
+    checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState, TimeRange},
     records::{ArtifactRecord, CycleRecord, StepRecord},
     spec::step::InjectStep,
     text,
@@ -119,6 +119,15 @@ fn key(it: &FailureGroup) -> (SectionKind, [String; 4], Option<String>) {
         [it.phase.clone(), it.step.clone(), it.reason.clone(), text::pattern(&text::without_colors(&it.message))],
         it.injection.clone(),
     )
+}
+
+/// Returns the times of the alert and of the step that have failed a section.
+pub(crate) fn failure_periods(section: &CycleRecord) -> Vec<TimeRange> {
+    let cause = section.failure.as_ref().map(|failure| &failure.cause);
+    let alerts = section.alerts.iter().filter(|it| cause.is_some_and(|cause| cause.is_alert(&it.monitor, &it.alert)));
+    let step = section.cause().and_then(|(_, step)| step.started_at.zip(step.finished_at));
+    let times = alerts.map(|alert| (alert.since, alert.fired_at)).chain(step);
+    times.map(|(from, until)| TimeRange { from, until }).collect()
 }
 
 /// Returns the failed sections that have a failure of a group, oldest first.

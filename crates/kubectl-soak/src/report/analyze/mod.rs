@@ -2,6 +2,7 @@
 //!
 //! This folder may use the records and the document. It writes no sentences.
 
+pub(crate) mod cpu_profiles;
 pub(crate) mod failures;
 pub(crate) mod fault_periods;
 pub(crate) mod leaks;

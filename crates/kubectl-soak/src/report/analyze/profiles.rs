@@ -56,7 +56,7 @@ impl<'a> Inspected<'a> {
 
 /// Returns the names and contents of all profiles. Each has the sites that have grown most, and one sample for all others.
 pub fn profile_files(run: &RunRecords) -> io::Result<Vec<(String, Vec<u8>)>> {
-    let mut files = Vec::new();
+    let mut files = super::cpu_profiles::files(run)?;
     for inspected in inspected(run) {
         for (profile, [first, last]) in inspected.profiles().filter_map(|it| Some((it, inspected.file_names(it)?))) {
             files.push((first, encode(profile, profile.first, |site| site.first)?));

@@ -119,6 +119,9 @@ pub(crate) fn images(run: &RunRecords) -> Vec<String> {
     let snapshots = run.summary.iter().flat_map(|summary| &summary.snapshots).flat_map(|snapshot| &snapshot.objects);
     let evidence = run.sections().flat_map(|it| &it.evidence).chain(run.summary.iter().flat_map(|it| &it.evidence));
     let containers = evidence.flat_map(|it| &it.pods).flat_map(|pod| &pod.containers);
-    let all: BTreeSet<&String> = snapshots.flat_map(|it| &it.images).chain(containers.map(|it| &it.image)).collect();
+    // A release is rolled back before the last snapshot.
+    let phases = run.summary.iter().flat_map(|summary| &summary.monitors).flat_map(|monitor| &monitor.phases);
+    let measured = phases.map(|phase| &phase.image).filter(|image| !image.is_empty());
+    let all: BTreeSet<&String> = snapshots.flat_map(|it| &it.images).chain(containers.map(|it| &it.image)).chain(measured).collect();
     all.into_iter().take(MAX_IMAGES).cloned().collect()
 }

@@ -5,6 +5,7 @@ use chrono::{DateTime, Utc};
 use super::{
     collections, failed_checks, failed_sections,
     format::{count, counted},
+    starvation,
 };
 use crate::report::{
     analyze::{failures, leaks},
@@ -42,6 +43,7 @@ impl Subject<'_> {
     /// Returns the place among the problems of a run. Causes come before their usual symptoms.
     fn rank(&self, verdict: &Verdict) -> u8 {
         let section = match self {
+            Self::Check(check) if check.evidence.is_idle_cpu => return 2,
             Self::Check(check) => return if is_leak(&check.evidence) { 1 } else { 3 },
             Self::Residue(..) => return 1,
             Self::Group(group, sections) if !failures::unrecovered_steps(group, sections).is_empty() => return 1,
@@ -71,10 +73,13 @@ impl Subject<'_> {
 /// Returns the problems of a run. Causes come before their usual symptoms: leaks and hangs, then failed sections, then other checks.
 pub(crate) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Problem<'a>> {
     let checks = report.checks.iter().filter(|check| check.status.outcome == Outcome::Failed);
+    // A starved container is slow in its collections too, so starvation explains more.
     let checks = checks.map(|check| Problem {
         sentence: with_clause(
             &failed_checks::describe(report, run, check),
-            collections::explain_check(run, &check.evidence),
+            starvation::explain_check(report, run, &check.evidence)
+                .or_else(|| collections::explain_check(run, &check.evidence))
+                .or_else(|| starvation::explain_late_workers(report, &check.evidence)),
         ),
         subject: Subject::Check(check),
     });
@@ -83,7 +88,7 @@ pub(crate) fn problems<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Probl
         Problem {
             sentence: with_clause(
                 &failed_sections::describe_group(report, run, group, &sections),
-                collections::explain_sections(&sections),
+                starvation::explain_sections(&sections).or_else(|| collections::explain_sections(&sections)),
             ),
             subject: Subject::Group(group, sections),
         }
@@ -139,7 +144,8 @@ pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
     let verdict = &report.verdict;
     let explanation = match verdict.phase {
         RunPhase::Succeeded if report.cycles.completed > 0 => {
-            with_clause(&describe_success(report), super::shortfalls::clauses(run).next())
+            let success = with_clause(&describe_success(report), super::shortfalls::clauses(run).next());
+            with_clause(&success, super::load_results::describe_rejected(report))
         }
         RunPhase::Failed if leads_with_problem(report) => describe_problems(report, run),
         RunPhase::Inconclusive

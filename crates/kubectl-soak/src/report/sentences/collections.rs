@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::format;
-use crate::report::records::RunRecords;
+use crate::report::{analyze::failures::failure_periods, records::RunRecords};
 use soak_api::{
     checkpoint::{Evidence, TimeRange},
     records::{Collection, CycleRecord},
@@ -28,15 +28,7 @@ pub(crate) fn explain_check(run: &RunRecords, evidence: &Evidence) -> Option<Str
 
 /// Returns the clause about a collection that can have failed one of these sections.
 pub(crate) fn explain_sections(sections: &[&CycleRecord]) -> Option<String> {
-    sections.iter().find_map(|section| {
-        let cause = section.failure.as_ref().map(|failure| &failure.cause);
-        let alerts =
-            section.alerts.iter().filter(|it| cause.is_some_and(|cause| cause.is_alert(&it.monitor, &it.alert)));
-        let step = section.cause().and_then(|(_, step)| step.started_at.zip(step.finished_at));
-        let times = alerts.map(|alert| (alert.since, alert.fired_at)).chain(step);
-        let periods: Vec<TimeRange> = times.map(|(from, until)| TimeRange { from, until }).collect();
-        explain([*section].into_iter(), &periods, LONG_PAUSE)
-    })
+    sections.iter().find_map(|section| explain([*section].into_iter(), &failure_periods(section), LONG_PAUSE))
 }
 
 /// Returns the clause about the longest collection in one of the periods, if it has taken at least `min_seconds`.

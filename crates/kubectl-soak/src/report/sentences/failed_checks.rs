@@ -21,7 +21,7 @@ pub(super) fn exceeded(evidence: &Evidence) -> Option<(f64, f64)> {
 }
 
 pub(super) fn describe(report: &Report, run: &RunRecords, CheckResult { status, evidence }: &CheckResult) -> String {
-    if evidence.leak.is_some() {
+    if evidence.leak.is_some() || evidence.is_idle_cpu || !evidence.compared_phases.is_empty() {
         return status.message.clone();
     }
     let described = match (exceeded(evidence), evidence.statistic, evidence.metric_name()) {
@@ -41,8 +41,18 @@ pub(super) fn describe(report: &Report, run: &RunRecords, CheckResult { status, 
         // The first line of the run can be from another time than that of the check.
         let line = exceeded(evidence).and_then(|_| describe_matches(run, evidence));
         let line = line.map(|line| format!("{line}, and ")).unwrap_or_default();
-        format!("{line}check {} failed: {}", status.name, status.message)
+        let phase = find_worst_phase(run, evidence).map(|phase| format!("; it was worst during {phase}"));
+        format!("{line}check {} failed: {}{}", status.name, status.message, phase.unwrap_or_default())
     })
+}
+
+/// Returns the phase in which the failure rate of a part of the time was highest.
+fn find_worst_phase<'a>(run: &'a RunRecords, evidence: &Evidence) -> Option<&'a str> {
+    let is_rate = evidence.statistic == Some(Statistic::FailureRate) && evidence.metric_name().figure().is_some();
+    let period = evidence.periods.first().filter(|_| is_rate && evidence.window.is_none())?;
+    let at = period.from + (period.until - period.from) / 2;
+    let mut phases = run.cycles.iter().flat_map(|cycle| &cycle.phases);
+    Some(&phases.find(|phase| phase.started_at <= at && phase.finished_at.is_some_and(|end| at < end))?.name)
 }
 
 /// Quotes the first line that the monitor of a check has found.

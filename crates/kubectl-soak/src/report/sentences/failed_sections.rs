@@ -10,7 +10,7 @@ use crate::report::{
     records::RunRecords,
 };
 use soak_api::{
-    MetricName,
+    MetricName, Reason,
     checkpoint::{Cause, Failure, Outcome, SectionKind},
     records::{AlertRecord, CycleRecord, EvidenceRecord, MonitorRecord},
     spec::monitor::MonitorKind,
@@ -60,14 +60,33 @@ pub(super) fn describe_group(
     }
     let describe =
         |it: &&CycleRecord| describe_alert(run, &it.alerts, &it.monitors, it.evidence.as_ref(), &group.cause);
-    Shared {
+    let unready = sections.last().and_then(|section| describe_unready_pod(section));
+    let described = Shared {
         section: group.section,
         step: (!group.step.is_empty()).then_some((&group.phase, &group.step)),
-        message: &group.message,
+        message: if unready.is_some() { "" } else { &group.message },
         cycles: describe_cycles(report, run, group, sections),
         alert: sections.iter().rev().find_map(describe),
     }
-    .describe()
+    .describe();
+    match unready {
+        Some(pod) => format!("{pod}, so {described}"),
+        None => described,
+    }
+}
+
+/// Describes a new pod that has not got ready while a `wait` step ran out of time.
+fn describe_unready_pod(section: &CycleRecord) -> Option<String> {
+    let (_, step) =
+        section.cause().filter(|(_, step)| step.kind.as_deref() == Some("wait") && step.reason == Reason::Timeout)?;
+    let evidence = section.evidence.as_ref()?;
+    // The pods of earlier failures can have been starting then.
+    let unready = evidence.pods.iter().filter(|pod| !pod.ready && pod.at.is_none_or(|at| step.started_at <= Some(at)));
+    let pod = unready.max_by_key(|pod| pod.at.unwrap_or(evidence.at))?;
+    let image = pod.containers.first().map(|it| format!(" with {}", it.image)).unwrap_or_default();
+    let warning = evidence.events.iter().rfind(|event| event.pod == pod.name && event.is_warning);
+    let cause = warning.map_or(&pod.state, |event| &event.message);
+    Some(format!("pod {}{image} doesn't get ready ({})", pod.name, text::cut(cause.trim(), MAX_QUOTE)))
 }
 
 /// Describes the failure of a kind of section from the summary alone, as an entry of a history has it.

@@ -31,6 +31,9 @@ pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
     // The first sentence of a success has the first one.
     let shortfalls = shortfalls::clauses(run).skip(has_succeeded(report).into());
     found.extend(shortfalls.map(|clause| cause::sentence(&clause)).take(MAX_FINDINGS));
+    found.extend(
+        load_results::describe_rejected(report).filter(|_| !has_succeeded(report)).map(|it| cause::sentence(&it)),
+    );
     found.extend(kills(run).take(MAX_FINDINGS));
     found.extend(load_periods::findings(report, run).into_iter().take(MAX_FINDINGS));
     found.extend(load_results::findings(report).into_iter().take(MAX_FINDINGS));

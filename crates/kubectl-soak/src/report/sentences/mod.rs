@@ -15,6 +15,7 @@ mod load_periods;
 mod load_results;
 mod log_lines;
 mod shortfalls;
+mod starvation;
 pub mod verdict;
 
 use super::{document::Report, records::RunRecords};

@@ -120,6 +120,36 @@ fn long_forced_collection_is_named_next_to_failed_check() {
 }
 
 #[test]
+fn starved_container_is_named_only_at_time_of_failure() {
+    for (minutes_earlier, is_named) in [(0, true), (5, false)] {
+        let at = run("tonight", SampleOptions::default()).cycles[0].started_at;
+        let mut records = with_failed_check(json!({
+            "name": "latency", "outcome": "Failed", "message": "slow", "metric": "loads.shop.latency", "statistic": "P99",
+            "value": 1.4, "max": 1, "unit": "s", "periods": [{"from": at, "until": at}],
+        }));
+        records.summary.as_mut().unwrap().loads =
+            vec![soak_api::records::LoadRecord { name: "shop".into(), ..Default::default() }];
+        let from = at - chrono::TimeDelta::minutes(minutes_earlier);
+        let starvations = vec![soak_api::checkpoint::Starvation {
+            pod: "shop-0".into(),
+            from,
+            until: from,
+            share: 0.8,
+            is_throttled: false,
+        }];
+        records.cycles[0].monitors = vec![soak_api::records::MonitorRecord { starvations, ..Default::default() }];
+        let report = create_report(&records, None);
+        assert_eq!(
+            report.cause.contains("80 % of its busy time, because its node was overloaded"),
+            is_named,
+            "{}",
+            report.cause
+        );
+        assert_eq!(report.verdict.phase, RunPhase::Failed);
+    }
+}
+
+#[test]
 fn leak_has_one_rate_and_comes_first() {
     let mut records = with_failed_check(json!({
         "name": "leak", "outcome": "Failed", "message": "", "metric": "monitors.usage.memory", "statistic": "GrowthPerHour",

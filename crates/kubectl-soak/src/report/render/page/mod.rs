@@ -2,6 +2,7 @@
 //!
 //! This folder may use the data and the charts of a report. `vendor` has uPlot 1.6.32, unchanged from its package on npm.
 
+mod functions;
 mod inspections;
 mod plots;
 mod problems;
@@ -38,6 +39,7 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
     environment.add_template("report.html", include_str!("report.html.j2"))?;
     environment.add_template("details.html", include_str!("details.html.j2"))?;
     environment.add_template("inspections.html", include_str!("inspections.html.j2"))?;
+    environment.add_template("functions.html", include_str!("functions.html.j2"))?;
     environment.add_filter("breakable", add_line_breaks);
     let (all, before) = (series(&run.cycles), baseline.map(|records| series(&records.cycles)).unwrap_or_default());
     let plots = plots::Plots::new(report, run, &all, &before);
@@ -59,6 +61,7 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
         timeline => timeline::to_json(report, run, &names)?.map(Value::from_safe_string),
         problems => problems::describe(report, run, &plots, &names),
         inspections => inspections::describe(report, run),
+        functions => functions::describe(run),
         hidden_failures => report.failures.len().saturating_sub(cause::MAX_GROUPS),
         plots => plots.remaining(),
         missing => usize::try_from(report.cycles.completed).unwrap_or(usize::MAX).saturating_sub(report.stored),

@@ -106,6 +106,10 @@ impl<'a> Plots<'a> {
             .find_map(|draw| draw(self, check).filter(|(_, chart)| !chart.is_empty()))
             .unwrap_or_else(|| {
                 let thresholds: Vec<f64> = evidence.min.into_iter().chain(evidence.max).collect();
+                let phases: Vec<_> = evidence.compared_phases.iter().map(|it| (it.phase.as_str(), it.value)).collect();
+                if !phases.is_empty() {
+                    return (evidence.metric.clone(), bars::draw_values(name, &phases, &thresholds, &evidence.unit));
+                }
                 let chart =
                     evidence.value.map(|value| bars::draw_values(name, &[(name, value)], &thresholds, &evidence.unit));
                 (evidence.quantity(), chart.unwrap_or_default())

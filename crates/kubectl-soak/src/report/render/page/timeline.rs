@@ -182,6 +182,14 @@ impl Origin {
             let end = it.at.checked_add_signed(chrono::TimeDelta::milliseconds(it.milliseconds.into()));
             self.mark(it.at, end, "other", &format!("forced collection in {}: {} ms", it.pod, it.milliseconds))
         });
+        let monitors = run.sections().flat_map(|it| &it.monitors).collect::<Vec<_>>();
+        let profiles = monitors.iter().flat_map(|it| &it.profilings).map(|it| {
+            let end = it.at.checked_add_signed(chrono::TimeDelta::milliseconds(it.milliseconds.into()));
+            self.mark(it.at, end, "other", &format!("CPU profile of {}", it.pod))
+        });
+        let starvations = monitors.iter().flat_map(|it| &it.starvations);
+        let starvations =
+            starvations.map(|it| self.mark(it.from, Some(it.until), "unknown", &format!("{} lacks CPU", it.pod)));
         let lanes = [
             ("checks", checks.collect()),
             ("cycles", cycles),
@@ -189,7 +197,9 @@ impl Origin {
             ("faults", faults),
             ("alerts", alerts),
             ("restarts", pods),
+            ("starved", starvations.collect()),
             ("forced GC", collections.collect()),
+            ("profiles", profiles.collect()),
         ];
         lanes.into_iter().map(|(name, marks)| Lane { name, marks }).collect()
     }

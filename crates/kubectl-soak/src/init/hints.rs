@@ -1,0 +1,109 @@
+//! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
+
+use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release};
+
+/// Maximum number of operations that a hint names for one reason. The manifest lists all.
+const MAX_NAMED: usize = 3;
+
+impl Design<'_> {
+    /// Says what the soak sends, and what it leaves out.
+    pub(super) fn describe(&self) -> Vec<String> {
+        let mut lines = vec![match (&self.script, &self.traffic) {
+            (Some(script), traffic) => {
+                let files: Vec<&str> = script.files.keys().map(String::as_str).collect();
+                let target = traffic.as_ref().map_or("its own URLs", |traffic| &traffic.base_url);
+                format!("The script gets {target}, and these files of its directory: {}.", files.join(", "))
+            }
+            (None, Ok(traffic)) => traffic.describe(),
+            (None, Err(cause)) => format!("The soak sends no load and tests no work, because {cause}."),
+        }];
+        lines.extend(self.outage().map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")));
+        if let Some(obstacle) = &self.workload.inspection_obstacle {
+            lines.push(if self.has_growth_check() {
+                format!("The leak check sees only the working set and names no function, because {obstacle}.")
+            } else {
+                format!("The soak has no leak check, because {obstacle}, and podUsage covers at most {MAX_MEASURED_REPLICAS} replicas.")
+            });
+        }
+        if self.workload.inspection_obstacle.is_none() && inspection::is_jvm_without_tmp(self.workload) {
+            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add heap to podLeaks.ignore.".into());
+        }
+        if !self.has_log_monitor() {
+            lines.push(format!(
+                "The soak searches no logs, because a monitor covers at most {MAX_LOGGED_REPLICAS} replicas."
+            ));
+        }
+        lines
+    }
+
+    pub(super) fn describe_release(&self) -> Vec<String> {
+        let Some(Release { old_image, image, .. }) = &self.release else { return Vec::new() };
+        let minutes = self.times.total_seconds.div_ceil(60);
+        vec![
+            format!("The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."),
+            "Caution: the rollback restores the image, but no data that the new one has migrated. Pause GitOps that would undo the rollout.".into(),
+        ]
+    }
+
+    /// Returns a sentence for each reason why operations of the description are left out.
+    pub(super) fn describe_omissions(&self) -> Vec<String> {
+        let describe = |(reason, operations): (&String, &Vec<String>)| {
+            let named = operations[..operations.len().min(MAX_NAMED)].join(", ");
+            let others = operations.len().saturating_sub(MAX_NAMED);
+            let others = if others == 0 { String::new() } else { format!(" and {others} more") };
+            format!("The load leaves out {named}{others}, because {reason}.")
+        };
+        self.traffic.iter().flat_map(|traffic| &traffic.omissions).map(describe).collect()
+    }
+
+    /// Returns the operations that these sentences only count.
+    pub(super) fn list_omissions(&self) -> Vec<String> {
+        let omissions = self.traffic.iter().flat_map(|traffic| &traffic.omissions);
+        let long = omissions.filter(|(_, operations)| operations.len() > MAX_NAMED);
+        let list = |(reason, operations): (&String, &Vec<String>)| {
+            let items: Vec<String> = operations.iter().map(|operation| format!("  {operation}")).collect();
+            [vec![format!("The load leaves these out, because {reason}:")], items].concat()
+        };
+        long.flat_map(list).collect()
+    }
+
+    pub(super) fn describe_faults(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.shape.faults.is_none() && self.has_load() {
+            lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
+        }
+        if !self.faults.repeated.is_empty() && self.release.is_none() {
+            let Timetable { cycles, total_seconds, .. } = self.times;
+            let minutes = total_seconds.div_ceil(60);
+            lines.push(format!("The soak has {cycles} cycles of faults, and takes about {minutes} minutes."));
+        }
+        if self.faults.has_clients() {
+            lines.push(
+                "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
+                    .into(),
+            );
+        }
+        lines.extend(self.faults.omitted.iter().map(|part| format!("The soak doesn't test {part}.")));
+        lines
+    }
+
+    pub(super) fn commands(&self) -> Vec<String> {
+        let (name, namespace) = (&self.name, &self.workload.namespace);
+        let command = if self.shape.schedule.is_some() { "trigger" } else { "wait" };
+        let effect = if self.release.is_some() {
+            "replaces the pods of the workload three times"
+        } else if self.faults.replaces_pods() {
+            "restarts the workload and deletes its pods"
+        } else {
+            "disturbs the pods"
+        };
+        vec![
+            format!("The soak {effect}. To start it, save it as soak.yaml, and then:"),
+            format!(
+                "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
+            ),
+            "  kubectl apply -f soak.yaml".into(),
+            format!("  kubectl soak {command} {name} -n {namespace} --report report"),
+        ]
+    }
+}

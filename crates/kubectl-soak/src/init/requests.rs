@@ -1,0 +1,109 @@
+//! HTTP requests of a generated load, with the variables that change their URLs.
+
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use serde::Serialize;
+
+use soak_analysis::load::MAX_NAMES;
+use soak_api::text;
+
+/// Characters that the path of a probe can have, but a URL can't.
+pub(super) const UNSAFE_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
+/// Maximum number of requests, and of variables, of a load.
+pub(super) const MAX_REQUESTS: usize = MAX_NAMES;
+const MAX_VARIABLES: usize = 16;
+/// Maximum length of a name without the number that makes it unique.
+const MAX_NAME: usize = 37;
+
+/// Value that changes with each request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", content = "values", rename_all = "lowercase")]
+pub(super) enum Varying {
+    /// A number that no earlier request had.
+    Counter,
+    Uuid,
+    /// A random number between two bounds.
+    Range(i64, i64),
+    Choice(Vec<String>),
+}
+
+/// Responses with which a request succeeds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) enum Expectation {
+    /// A probe or the user has named the request.
+    #[default]
+    Success,
+    /// The request has invented values, or needs a permission, so the application may reject it.
+    NoServerError,
+    /// Nothing names a path, so any answer of the application counts.
+    AnyAnswer,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub(super) struct HttpRequest {
+    pub(super) name: String,
+    /// Method other than `GET`.
+    pub(super) method: Option<String>,
+    /// Path with its query, in which `$(NAME)` stands for a variable.
+    pub(super) path: String,
+    pub(super) headers: Vec<(String, String)>,
+    pub(super) body: Option<String>,
+    pub(super) expectation: Expectation,
+}
+
+/// Requests of a load.
+#[derive(Clone, Debug, Default, Serialize)]
+pub(super) struct Requests {
+    pub(super) all: Vec<HttpRequest>,
+    variables: Vec<(String, Varying)>,
+}
+
+impl Requests {
+    /// Adds a request, and makes its name valid and unique.
+    pub(super) fn add(&mut self, request: HttpRequest) {
+        let words = request.name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+        let words = words.collect::<Vec<_>>().join("-").to_ascii_lowercase();
+        let start = text::head(&words, MAX_NAME).trim_end_matches('-');
+        let mut candidates =
+            [start.to_owned()].into_iter().chain((2..=MAX_REQUESTS).map(|number| format!("{start}-{number}")));
+        let name = candidates.find(|name| self.all.iter().all(|known| known.name != *name)).unwrap_or_default();
+        self.all.push(HttpRequest { name, ..request });
+    }
+
+    /// Adds the request for a value of `--path`, in which `{n}` and `{uuid}` vary.
+    pub(super) fn add_path(&mut self, name: &str, path: &str) {
+        let mut request = HttpRequest { name: name.to_owned(), path: encode_path(path), ..HttpRequest::default() };
+        for (placeholder, varying) in [("{n}", Varying::Counter), ("{uuid}", Varying::Uuid)] {
+            if request.path.contains(placeholder)
+                && let Some(reference) = self.refer_to(varying)
+            {
+                request.path = request.path.replace(placeholder, &reference);
+                request.expectation = Expectation::NoServerError;
+            }
+        }
+        self.add(request);
+    }
+
+    /// Returns the text that stands for a variable, or `None` if the load has no room for it.
+    pub(super) fn refer_to(&mut self, varying: Varying) -> Option<String> {
+        if let Some((name, _)) = self.variables.iter().find(|(_, known)| *known == varying) {
+            return Some(format!("$({name})"));
+        }
+        if self.variables.len() == MAX_VARIABLES {
+            return None;
+        }
+        let name = match varying {
+            Varying::Counter => "n".to_owned(),
+            Varying::Uuid => "uuid".to_owned(),
+            Varying::Range(..) => format!("number{}", self.variables.len() + 1),
+            Varying::Choice(_) => format!("choice{}", self.variables.len() + 1),
+        };
+        let reference = format!("$({name})");
+        self.variables.push((name, varying));
+        Some(reference)
+    }
+}
+
+/// Returns a path that a user or a probe has named as the end of a URL.
+pub(super) fn encode_path(path: &str) -> String {
+    format!("/{}", utf8_percent_encode(path.trim_start_matches('/'), UNSAFE_IN_URL))
+}
