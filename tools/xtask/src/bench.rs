@@ -14,14 +14,14 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{bugs, first_soak, leaks, manifests, real_faults},
+    examples::{bugs, first_soak, leaks, manifests, real_faults, release},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 21] = [
+const BENCHMARKS: [&str; 22] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -34,6 +34,7 @@ const BENCHMARKS: [&str; 21] = [
     leaks::NAME,
     real_faults::NAME,
     bugs::NAME,
+    release::NAME,
     long_run::NAME,
     NEIGHBOR,
     "start",
@@ -53,8 +54,9 @@ const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 10] = [
+const WITHOUT_RELEASE: [&str; 11] = [
     bugs::NAME,
+    release::NAME,
     BUILD,
     SEARCH,
     FIDELITY,
@@ -74,11 +76,11 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, release, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
-    /// Pairs in `bugs`, such as `psycopg-pool`, or variants, such as `psycopg-pool-fixed`. Defaults to all.
+    /// Pairs or variants in `bugs`, such as `psycopg-pool` or `psycopg-pool-fixed`, and runs in `release`, such as `go-slower`. Defaults to all.
     pairs: Vec<String>,
-    /// Number of soaks at the same time in `bugs`. With too many, the machine answers too slowly for healthy services.
+    /// Number of soaks at the same time in `bugs` and `release`. With too many, the machine answers too slowly for healthy services.
     #[arg(long, default_value = "3")]
     at_once: NonZeroUsize,
     /// Faults of `init` in `first-soak`, such as `all`.
@@ -109,7 +111,7 @@ impl Options {
     pub fn accepts_any_kubernetes(&self) -> bool {
         matches!(
             self.name.as_deref(),
-            Some(first_soak::NAME | leaks::NAME | real_faults::NAME | bugs::NAME | long_run::NAME)
+            Some(first_soak::NAME | leaks::NAME | real_faults::NAME | bugs::NAME | release::NAME | long_run::NAME)
         )
     }
 }
@@ -127,7 +129,10 @@ pub fn run(options: &Options) -> Result<()> {
             None => bail!("benchmark {name} does not exist; must be one of {}", BENCHMARKS.join(", ")),
         },
     };
-    ensure!(options.pairs.is_empty() || names == [bugs::NAME], "only the benchmark bugs takes more names");
+    ensure!(
+        options.pairs.is_empty() || names == [bugs::NAME] || names == [release::NAME],
+        "only the benchmarks bugs and release take more names"
+    );
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
     // In `load`, only the worker is measured.
     if !names.iter().all(|name| WITHOUT_RELEASE.contains(name) || *name == LOAD) {
@@ -188,6 +193,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref());
         }
         (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.at_once),
+        (release::NAME, Some(cluster)) => return release::run(cluster, &options.pairs, options.at_once),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),

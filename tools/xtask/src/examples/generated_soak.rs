@@ -33,6 +33,8 @@ pub struct Outcome {
     pub verdict: String,
     pub seconds: u64,
     pub first_sentence: String,
+    /// Whether the workload is ready again after the run, with the images that it had before.
+    pub has_old_images: bool,
 }
 
 impl Outcome {
@@ -69,6 +71,8 @@ impl Subject<'_> {
             command.output().context("failed to start the plugin")
         };
 
+        let images = || inside.run(&["get", object, "--output=jsonpath={.spec.template.spec.containers[*].image}"]);
+        let old_images = images()?;
         let start = Instant::now();
         let generated = soak(&[&["init", object], options].concat())?;
         let hints = String::from_utf8_lossy(&generated.stderr);
@@ -89,7 +93,9 @@ impl Subject<'_> {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let (verdict, first_sentence) = (text(&report["verdict"]["phase"]), text(&report["cause"]));
         eprintln!("  {namespace}: {verdict} after {seconds} s: {first_sentence}");
+        let has_old_images =
+            images()? == old_images && inside.run(&["rollout", "status", object, "--timeout=1m"]).is_ok();
         delete("--wait=false")?;
-        Ok(Outcome { code, verdict, seconds, first_sentence })
+        Ok(Outcome { code, verdict, seconds, first_sentence, has_old_images })
     }
 }

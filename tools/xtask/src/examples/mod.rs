@@ -1,5 +1,6 @@
 //! Commands that run the examples and check their results.
 
+mod batch;
 pub(crate) mod bugs;
 pub(crate) mod ci_soak;
 pub(crate) mod etcd_restart;
@@ -12,6 +13,7 @@ pub(crate) mod manifests;
 pub(crate) mod nights;
 pub(crate) mod raft;
 pub(crate) mod real_faults;
+pub(crate) mod release;
 pub(crate) mod search;
 pub(crate) mod soak;
 pub(crate) mod web_service;

@@ -110,7 +110,8 @@ fn prefix(program: &Path) -> Result<&Path> {
 }
 
 /// Returns an image with `/bin/sh`, a user, and the package of a program.
-fn base(reference: &str, program: Option<&Path>) -> Result<ImageSpec> {
+pub fn base(reference: &str, program: Option<&Path>) -> Result<ImageSpec> {
+    fs::create_dir_all(workspace::target().join("bug-images"))?;
     let passwd = workspace::target().join("bug-images/passwd");
     fs::write(&passwd, format!("app:x:{USER}:{USER}::/tmp:/bin/sh\n"))?;
     let mut spec = ImageSpec::new(reference)

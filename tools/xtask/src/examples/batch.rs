@@ -1,0 +1,115 @@
+//! Generated soaks that run a few at a time. Each keeps its result, so that a benchmark can continue after an interruption.
+
+use std::{
+    fs,
+    panic::resume_unwind,
+    path::{Path, PathBuf},
+    thread,
+    time::Duration,
+};
+
+use anyhow::Result;
+use sha2::{Digest, Sha256};
+
+use super::generated_soak::{Outcome, Subject};
+use crate::{
+    cluster::Running,
+    images::{image::hexadecimal, operator_image},
+    kubectl::Kubectl,
+    operator::Operator,
+    workspace,
+};
+
+/// Time between two starts. Services that restart together lose requests on a small machine.
+const STAGGER: Duration = Duration::from_secs(30);
+
+/// One soak of a benchmark.
+pub trait Case: Sync {
+    fn name(&self) -> String;
+
+    /// Loads the images of the workload.
+    fn prepare(&self, cluster: &Running) -> Result<()>;
+
+    fn manifests(&self) -> Result<String>;
+
+    /// Returns the name of the workload, and the options of `init`.
+    fn arguments(&self) -> (&str, Vec<String>);
+}
+
+/// Cluster and tools for the soaks of a benchmark.
+pub struct Batch<'a> {
+    name: &'a str,
+    cluster: &'a Running,
+    kubectl: Kubectl,
+    plugin: PathBuf,
+    directory: PathBuf,
+    /// Name of the file with a result. It depends on the programs, so that a result of other code never counts.
+    result_file: String,
+}
+
+impl<'a> Batch<'a> {
+    pub fn new(name: &'a str, cluster: &'a Running) -> Result<Self> {
+        let (operator, plugin) = (workspace::binary("soak-operator")?, workspace::binary("kubectl-soak")?);
+        let digest = Sha256::new().chain_update(fs::read(operator)?).chain_update(fs::read(&plugin)?).finalize();
+        Ok(Self {
+            name,
+            cluster,
+            kubectl: Kubectl::new(&cluster.kubectl, &cluster.kubeconfig),
+            plugin,
+            directory: workspace::target().join(format!("bench-{name}")),
+            result_file: format!("result-{}.json", hexadecimal(&digest[..6])),
+        })
+    }
+
+    /// Returns the result that the same programs have had.
+    pub fn read_result(&self, case: &impl Case) -> Option<Outcome> {
+        serde_json::from_slice(&fs::read(self.directory.join(case.name()).join(&self.result_file)).ok()?).ok()
+    }
+
+    /// Soaks one group after the other.
+    pub fn soak_all<C: Case>(&self, groups: &[&[C]]) -> Result<()> {
+        if !groups.is_empty() {
+            self.cluster.load_image(&operator_image::for_tests()?)?;
+            let log = self.directory.join("operator.log");
+            let operator = Operator::start(&self.kubectl, &log, &[operator_image::option()])?;
+            groups.iter().try_for_each(|group| self.soak_together(group))?;
+            operator.stop()?;
+        }
+        eprintln!("  reports: {}", self.directory.join("NAME/report.html").display());
+        Ok(())
+    }
+
+    fn soak_together(&self, group: &[impl Case]) -> Result<()> {
+        // A build would starve the pods of a soak.
+        group.iter().try_for_each(|case| case.prepare(self.cluster))?;
+        thread::scope(|scope| {
+            let mut threads = Vec::new();
+            for (case, position) in group.iter().zip(0..) {
+                threads.push(scope.spawn(move || {
+                    thread::sleep(STAGGER * position);
+                    self.soak(case)
+                }));
+            }
+            threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        })
+    }
+
+    fn soak(&self, case: &impl Case) -> Result<()> {
+        let (name, options) = case.arguments();
+        let subject = Subject {
+            namespace: &format!("{}-{}", self.name, case.name()),
+            manifests: &case.manifests()?,
+            name,
+            options: &options.iter().map(String::as_str).collect::<Vec<_>>(),
+        };
+        let directory = self.directory.join(case.name());
+        let outcome = subject.soak(&self.kubectl, &self.plugin, &directory)?;
+        Ok(fs::write(directory.join(&self.result_file), serde_json::to_vec(&outcome)?)?)
+    }
+}
+
+/// Loads an image and removes its archive, because those of a benchmark can have several gigabytes.
+pub fn load_once(cluster: &Running, image: &Path) -> Result<()> {
+    cluster.load_image(image)?;
+    Ok(fs::remove_file(image)?)
+}
