@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning, path_of};
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning, cause, path_of};
 
 /// Reason why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,6 +106,9 @@ impl Recorder {
             let now = self.now();
             tick.totals.failures += 1;
             tick.failing = Some(TimeSpan { first: tick.failing.map_or(now, |span| span.first), last: now });
+            if cause == Some(cause::OTHER) {
+                tick.messages.add(&Tick::cut_message(message), 1);
+            }
             tick.error.get_or_insert_with(|| Tick::cut_message(&format!("{name}: {message}")));
         }
     }

@@ -138,6 +138,7 @@ fn redact(tick: &mut Tick, redactor: &Redactor, known: &[String]) {
     for message in tick.error.iter_mut().chain(&mut tick.exception).chain(failure) {
         *message = redactor.redact_cut(std::mem::take(message), Tick::MAX_MESSAGE_BYTES);
     }
+    tick.messages = tick.messages.map(|text| redactor.redact_cut(text.to_owned(), Tick::MAX_MESSAGE_BYTES));
     for (name, tally) in std::mem::take(&mut tick.requests) {
         let name = if known.contains(&name) { name } else { redactor.redact_cut(name, Tick::MAX_NAME_BYTES) };
         tick.requests.entry(name).or_default().merge(&tally);

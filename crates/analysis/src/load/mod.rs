@@ -8,6 +8,7 @@
 mod address;
 mod condition;
 mod histogram;
+mod messages;
 mod names;
 mod tally;
 mod threshold;
@@ -18,6 +19,7 @@ mod warning;
 
 pub use address::is_public;
 pub use histogram::Histogram;
+pub use messages::FailureMessages;
 pub use names::{path_of, select, with_method};
 pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};

@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
+use super::{FailureMessages, MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
 
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
@@ -44,6 +44,9 @@ pub struct Tick {
     pub failing: Option<TimeSpan>,
     /// Description of the first failure.
     pub error: Option<String>,
+    /// Messages of the failures with the cause `Other`.
+    #[serde(skip_serializing_if = "FailureMessages::is_empty")]
+    pub messages: FailureMessages,
     /// Text of the first exception of a script.
     pub exception: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -163,6 +166,7 @@ impl Tick {
         self.requests.len() <= MAX_NAMES + 1
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
             && self.thresholds.values().all(Threshold::is_valid)
+            && self.messages.is_valid()
             && names.all(|name| name.len() <= Self::MAX_NAME_BYTES)
             && self
                 .error

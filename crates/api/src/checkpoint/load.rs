@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
 use crate::{format, spec::load::GeneratorKind};
-use soak_analysis::load::{OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
+use soak_analysis::load::{FailureMessages, OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
 pub const MAX_FAULT_WINDOWS: usize = 64;
@@ -45,6 +45,9 @@ pub struct LoadResults {
     pub missing_milliseconds: u64,
     /// Total time outside of faults in which the script of a worker has waited in vain for any response.
     pub unanswered_milliseconds: u64,
+    /// Messages of the failures with the cause `Other`.
+    #[serde(skip_serializing_if = "FailureMessages::is_empty")]
+    pub failure_messages: FailureMessages,
     /// Description of a recent failed request.
     pub last_error: Option<String>,
     /// Text of a recent exception of the script.
@@ -75,6 +78,7 @@ impl LoadResults {
         }
         self.in_faults.merge(other.in_faults);
         self.excused.merge(other.excused);
+        self.failure_messages.merge(&other.failure_messages);
         self.last_exception = other.last_exception.clone().or(self.last_exception.take());
         self.last_error = other.last_error.clone().or(self.last_error.take());
     }

@@ -166,6 +166,9 @@ pub struct LoadRecord {
     pub warm_up_requests: u64,
     /// Number of workers that ended before the load did.
     pub lost_workers: u64,
+    /// Most frequent text of the failures with the cause `Other`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub frequent_error: Option<String>,
     /// Description of a recent failed request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
@@ -205,6 +208,7 @@ impl LoadRecord {
             resent: results.resent,
             warm_up_requests: results.warm_up,
             lost_workers: results.lost_workers,
+            frequent_error: results.failure_messages.most_frequent().map(str::to_owned),
             last_error: results.last_error.clone(),
             last_exception: results.last_exception.clone(),
             unjudged: false,

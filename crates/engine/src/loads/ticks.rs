@@ -166,6 +166,7 @@ impl Decision<'_, '_> {
 
     fn add_results(&mut self, tick: &Tick) {
         tick.requests.iter().for_each(|(name, tally)| self.add_requests(name, tally));
+        self.added.failure_messages.merge(&tick.messages.map(|text| Tick::cut_name(text).to_owned()));
         let silent_from = tick.until.saturating_sub_unsigned(tick.unanswered);
         let unanswered = tick.unanswered.saturating_sub(impact::overlap(self.faults, silent_from, tick.until));
         let time =

@@ -92,7 +92,11 @@ fn describe_total(load: &LoadStatus) -> String {
         return format!("{} of {} iterations failed", total.failures, load.totals.started);
     }
     let frequent = total.causes.iter().max_by_key(|(_, count)| **count);
-    let frequent = frequent.map(|(name, count)| format!(" ({count} {})", cause::describe(name))).unwrap_or_default();
+    let frequent = match (frequent, load.totals.failure_messages.most_frequent()) {
+        (Some((name, count)), Some(text)) if name == cause::OTHER => format!(" ({count} {name}, most often: {text})"),
+        (Some((name, count)), _) => format!(" ({count} {})", cause::describe(name)),
+        (None, _) => String::new(),
+    };
     format!("{} of {} requests failed{frequent}", total.failures, total.requests)
 }
 

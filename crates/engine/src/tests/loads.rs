@@ -4,6 +4,7 @@ use super::{
     world::{RATE, merge, parse},
     *,
 };
+use soak_analysis::load::{Tally, Tick, cause};
 use soak_api::{Reason, checkpoint::Failure};
 use soak_plan::WorkerState;
 
@@ -220,6 +221,46 @@ fn load_that_nothing_judges_fails_if_most_requests_do() {
     let mut world = World::new(under_load(1, json!({})));
     world.downtime = Some(world.now + TimeDelta::seconds(10)..world.now + TimeDelta::seconds(30));
     assert_eq!(world.run_for(HOUR).phase, RunPhase::Succeeded);
+}
+
+fn with_ticks(edit: fn(&mut Tick)) -> soak_api::RunState {
+    let mut world = World::new(under_load(1, json!({})));
+    world.edit_tick = edit;
+    world.run_for(HOUR)
+}
+
+fn home(tick: &mut Tick) -> &mut Tally {
+    tick.requests.get_mut("home").unwrap()
+}
+
+#[test]
+fn invented_ids_are_named_but_wrong_credentials_prove_nothing() {
+    let status = with_ticks(|tick| home(tick).client_errors = RATE);
+    assert!(
+        status.phase == RunPhase::Succeeded && status.message.contains("home only ever got a 4xx"),
+        "{}",
+        status.message
+    );
+    let status = with_ticks(|tick| {
+        let tally = home(tick);
+        (tally.client_errors, tally.denied) = (RATE, RATE);
+    });
+    assert!(
+        status.phase != RunPhase::Succeeded && status.message.contains("check the credentials"),
+        "{}",
+        status.message
+    );
+}
+
+#[test]
+fn verdict_quotes_most_frequent_text_of_script() {
+    let status = with_ticks(|tick| {
+        for text in [&format!("order {} is missing", tick.number), "the cart is empty", "the cart is empty"] {
+            home(tick).record(std::time::Duration::ZERO, Some(cause::OTHER));
+            tick.messages.add(text, 1);
+        }
+    });
+    assert!(status.message.contains("Other, most often: the cart is empty)"), "{}", status.message);
 }
 
 #[test]

@@ -136,6 +136,8 @@ pub struct World {
     pub signals: Vec<soak_api::checkpoint::SentSignal>,
     /// Returns the milliseconds that a request takes, from the number of its tick and its number in the tick.
     pub latency: fn(u64, u64) -> u64,
+    /// Changes each tick before the engine gets it.
+    pub edit_tick: fn(&mut soak_analysis::load::Tick),
     /// The search for all states clones the simulation, but never the plan.
     plan: Arc<Result<Plan, PlanError>>,
     /// Spec and plan with which the active run attempt has started, if the spec was changed since then.
@@ -197,6 +199,7 @@ impl World {
             downtime: None,
             signals: Vec::new(),
             latency: |_, request| 10 * request,
+            edit_tick: |_| (),
             plan,
             started_with: None,
         }

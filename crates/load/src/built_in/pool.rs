@@ -190,7 +190,8 @@ impl Drop for Flight<'_> {
             Ok(Success::Redirect) => pool.recorder.mark(&job.request.name, |tally| tally.redirects += 1),
             Ok(Success::ClientError(status)) => pool.recorder.mark(&job.request.name, |tally| {
                 tally.client_errors += 1;
-                tally.denied += u64::from(matches!(status, http::StatusCode::UNAUTHORIZED | http::StatusCode::FORBIDDEN));
+                tally.denied +=
+                    u64::from(matches!(status, http::StatusCode::UNAUTHORIZED | http::StatusCode::FORBIDDEN));
             }),
             Ok(Success::Expected) | Err(_) => {}
         }

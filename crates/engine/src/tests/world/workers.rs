@@ -106,7 +106,7 @@ impl World {
         }
         let end = worker.end.clone().filter(|(at, _)| *at <= until).and_then(|(_, end)| end);
         let (from, until) = (from.timestamp_millis(), until.timestamp_millis());
-        Tick {
+        let mut tick = Tick {
             number,
             from,
             until,
@@ -117,6 +117,8 @@ impl World {
             error: fails.then(|| "connection refused".into()),
             end,
             ..Tick::default()
-        }
+        };
+        (self.edit_tick)(&mut tick);
+        tick
     }
 }

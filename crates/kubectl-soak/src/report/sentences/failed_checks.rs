@@ -104,6 +104,9 @@ fn describe_errors(report: &Report, evidence: &Evidence, share: f64, max: f64) -
 
 fn describe_most_frequent_error(load: &LoadRecord) -> String {
     let Some((error, count)) = load.total.causes.iter().max_by_key(|(_, count)| **count) else { return String::new() };
+    if let Some(text) = load.frequent_error.as_ref().filter(|_| error == cause::OTHER) {
+        return format!(", most often with \"{}\"", text::cut(text, MAX_QUOTE));
+    }
     let exception = match &load.last_exception {
         Some(exception) if error == cause::EXCEPTION => format!(" ({})", text::cut(exception, MAX_QUOTE)),
         _ => String::new(),

@@ -85,6 +85,12 @@ fn failed_requests_are_counted_by_phase() {
     );
     let files = render_files(&report, &records, None).unwrap();
     assert!(file(&files, "report.html").contains("limit 49</text>"), "the chart has the threshold");
+
+    let load = &mut records.summary.as_mut().unwrap().loads[0];
+    load.total.causes = [("Other".to_owned(), 83)].into();
+    load.frequent_error = Some("the database did not respond".into());
+    let cause = create_report(&records, None).cause;
+    assert!(cause.ends_with(r#"all during switch, most often with "the database did not respond"."#), "{cause}");
 }
 
 #[test]
