@@ -122,6 +122,7 @@ pub(crate) fn images(run: &RunRecords) -> Vec<String> {
     // A release is rolled back before the last snapshot.
     let phases = run.summary.iter().flat_map(|summary| &summary.monitors).flat_map(|monitor| &monitor.phases);
     let measured = phases.map(|phase| &phase.image).filter(|image| !image.is_empty());
-    let all: BTreeSet<&String> = snapshots.flat_map(|it| &it.images).chain(containers.map(|it| &it.image)).chain(measured).collect();
+    let all: BTreeSet<&String> =
+        snapshots.flat_map(|it| &it.images).chain(containers.map(|it| &it.image)).chain(measured).collect();
     all.into_iter().take(MAX_IMAGES).cloned().collect()
 }

@@ -11,11 +11,19 @@ use soak_api::records::RequestsRecord;
 /// Number of bars of the histogram.
 const BARS: usize = 48;
 const ROW_HEIGHT: f64 = 26.0;
+/// Room for the text of a value.
+const VALUE_WIDTH: f64 = 64.0;
 /// Left and right end of horizontal bars.
 const X: (f64, f64) = (110.0, 390.0);
 
-/// Draws one bar for each value, and a line at each threshold.
-pub(crate) fn draw_values(title: &str, values: &[(&str, f64)], thresholds: &[f64], unit: &str) -> String {
+/// Draws one bar for each value, and a line at each threshold. The bars for which `is_bad` holds are red.
+pub(crate) fn draw_values(
+    title: &str,
+    values: &[(&str, f64)],
+    thresholds: &[f64],
+    unit: &str,
+    is_bad: impl Fn(f64) -> bool,
+) -> String {
     let all = values.iter().map(|(_, value)| *value).chain(thresholds.iter().copied());
     let x = Scale::new((all.clone().fold(0.0, f64::min), all.fold(f64::MIN_POSITIVE, f64::max)), X);
     let bottom = values.len() as f64 * ROW_HEIGHT + 6.0;
@@ -24,9 +32,12 @@ pub(crate) fn draw_values(title: &str, values: &[(&str, f64)], thresholds: &[f64
         let (y, left, right) = (row as f64 * ROW_HEIGHT + 6.0, x.at(value.min(0.0)), x.at(value.max(0.0)));
         svg.text("label", (X.0 - 8.0, y + 13.0), &soak_api::text::cut_chars(name, 16));
         if *value != 0.0 {
-            svg.rect("bad", (left, y), (right - left, 18.0), "");
+            svg.rect(if is_bad(*value) { "bad" } else { "c0" }, (left, y), (right - left, 18.0), "");
         }
-        svg.text("", (right + 6.0, y + 13.0), &format::value(*value, unit));
+        // A line would cross the text of a bar that ends shortly before it.
+        let lines = thresholds.iter().map(|threshold| x.at(*threshold));
+        let end = lines.filter(|line| *line < right + VALUE_WIDTH).fold(right, f64::max);
+        svg.text("", (end + 6.0, y + 13.0), &format::value(*value, unit));
     }
     for threshold in thresholds {
         svg.line("threshold", (x.at(*threshold), 0.0), (x.at(*threshold), bottom));

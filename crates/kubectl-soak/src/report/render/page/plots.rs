@@ -108,10 +108,17 @@ impl<'a> Plots<'a> {
                 let thresholds: Vec<f64> = evidence.min.into_iter().chain(evidence.max).collect();
                 let phases: Vec<_> = evidence.compared_phases.iter().map(|it| (it.phase.as_str(), it.value)).collect();
                 if !phases.is_empty() {
-                    return (evidence.metric.clone(), bars::draw_values(name, &phases, &thresholds, &evidence.unit));
+                    let is_bad = |value: f64| {
+                        evidence.min.is_some_and(|min| value < min) || evidence.max.is_some_and(|max| value > max)
+                    };
+                    return (
+                        evidence.metric.clone(),
+                        bars::draw_values(name, &phases, &thresholds, &evidence.unit, is_bad),
+                    );
                 }
-                let chart =
-                    evidence.value.map(|value| bars::draw_values(name, &[(name, value)], &thresholds, &evidence.unit));
+                let chart = evidence
+                    .value
+                    .map(|value| bars::draw_values(name, &[(name, value)], &thresholds, &evidence.unit, |_| true));
                 (evidence.quantity(), chart.unwrap_or_default())
             })
     }
@@ -126,7 +133,7 @@ impl<'a> Plots<'a> {
             MetricName::Output { step, output: InjectStep::LEFT_OBJECTS } => Some((step, metric.p50.value)),
             _ => None,
         });
-        (title.to_owned(), bars::draw_values(title, &values.take(MAX_PLOTS).collect::<Vec<_>>(), &[], ""))
+        (title.to_owned(), bars::draw_values(title, &values.take(MAX_PLOTS).collect::<Vec<_>>(), &[], "", |_| true))
     }
 
     /// Draws a resource of a pod with all faults. `suspect` is the step of one that stands out.
@@ -162,7 +169,7 @@ impl<'a> Plots<'a> {
             let failures = |phase: &str| load.failures_by_phase.get(phase).map_or(0.0, |count| *count as f64);
             let values: Vec<_> = phases.into_iter().take(MAX_PLOTS).map(|phase| (phase, failures(phase))).collect();
             let allowed = evidence.max.map(|share| (share * load.total.figures.requests as f64).floor());
-            return Some((title.to_owned(), bars::draw_values(title, &values, allowed.as_slice(), "")));
+            return Some((title.to_owned(), bars::draw_values(title, &values, allowed.as_slice(), "", |_| true)));
         }
         let MetricName::Load { load: name, request, figure: RequestFigure::Latency } = metric else { return None };
         evidence.statistic?.quantile()?;
