@@ -3227,7 +3227,7 @@ spec:
                             description: Request of the built-in generator.
                             properties:
                               allowClientErrors:
-                                description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if all requests do.
+                                description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if most requests of the load get a 401 or a 403.
                                 type: boolean
                               body:
                                 description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
@@ -6350,7 +6350,7 @@ spec:
                                       description: Request of the built-in generator.
                                       properties:
                                         allowClientErrors:
-                                          description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if all requests do.
+                                          description: Whether the request also succeeds with a status from 400 to 499, except 429, as for an invented ID. The verdict names a request that mostly gets such a status, and the run is inconclusive if most requests of the load get a 401 or a 403.
                                           type: boolean
                                         body:
                                           description: Body of the request. If it starts with `{` or `[`, the header `Content-Type` defaults to `application/json`.
@@ -8294,7 +8294,7 @@ spec:
                                 maxLength: 32
                                 type: string
                               pauseLoads:
-                                description: Whether the loads pause meanwhile, so that `podLeaks` monitors can find a container that spins. While a container stays busy, the step lasts up to a minute.
+                                description: Whether the loads pause during the step, so that `podLeaks` monitors can find a container that spins. While a container stays busy, the step lasts up to a minute.
                                 type: boolean
                             required:
                             - duration

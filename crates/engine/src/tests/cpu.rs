@@ -12,6 +12,9 @@ use soak_api::{
 };
 use soak_plan::monitor::{ContainerReadings, MonitorObservation, Readings};
 
+type Latency = fn(u64, u64) -> u64;
+type PodByAge = fn(i64) -> Pod;
+
 /// Behavior of each pod during a phase.
 #[derive(Clone, Copy, Default)]
 struct Pod {
@@ -144,7 +147,7 @@ fn version_must_exceed_both_other_phases_and_their_noise() {
 
 #[test]
 fn small_latency_needs_absolute_difference() {
-    let latencies: [(fn(u64, u64) -> u64, Outcome); 2] = [
+    let latencies: [(Latency, Outcome); 2] = [
         (|tick, _| if (58..126).contains(&tick) { 4 } else { 2 }, Outcome::Succeeded),
         (|tick, _| if (62..120).contains(&tick) { 20 } else { 2 }, Outcome::Failed),
     ];
@@ -211,7 +214,7 @@ fn pause(limit: Option<f64>, behave: fn(i64) -> Pod) -> (CheckResult, i64) {
 
 #[test]
 fn container_that_stays_busy_without_requests_spins() {
-    let cases: [(Option<f64>, fn(i64) -> Pod, &str); 3] = [
+    let cases: [(Option<f64>, PodByAge, &str); 3] = [
         (None, |_| using(0.98), "pod shop-0 spins: after 60 s without requests, it still uses 98 % of a CPU core"),
         (Some(0.2), |_| using(0.2), "100 % of its CPU limit"),
         (None, |_| Pod { waiting: 0.7, ..using(0.3) }, "30 % of a CPU core"),
@@ -224,7 +227,7 @@ fn container_that_stays_busy_without_requests_spins() {
 
 #[test]
 fn compiler_and_other_traffic_are_no_spin() {
-    let cases: [(fn(i64) -> Pod, &str, i64); 4] = [
+    let cases: [(PodByAge, &str, i64); 4] = [
         (|_| using(0.01), "uses 1 % of a CPU core", 20),
         (|age| using(if age < 40 { 1.5 } else { 0.02 }), "uses 2 %", 47),
         (|_| Pod { packets: 400.0, ..using(0.9) }, "has other traffic, so a spin was not tested", 20),

@@ -13,7 +13,8 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
         None if workload.can_restart() => ("restart", "serve"),
         None => ("kill", "serve"),
     };
-    let with_kill = |proof: &str| if design.faults.kills { proof.to_owned() } else { "The fault kill would test that.".to_owned() };
+    let with_kill =
+        |proof: &str| if design.faults.kills { proof.to_owned() } else { "The fault kill would test that.".to_owned() };
     let fails = |step: &str| {
         if has_load {
             format!("The step {step} shows how many requests fail.")

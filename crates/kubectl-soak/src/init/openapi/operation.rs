@@ -132,13 +132,15 @@ impl Draft {
 
 /// Returns the parts of a query for a parameter. Each field of an object is one, as with the filters and pages of Spring.
 fn spread(name: &str, chosen: Chosen) -> Vec<(String, Chosen)> {
-    match chosen {
-        Chosen::Guessed(Value::Object(fields)) => fields.into_iter().map(|(name, value)| (name, Chosen::Guessed(value))).collect(),
-        Chosen::Stated(values) if let Some(Value::Object(fields)) = values.first() => {
-            fields.iter().map(|(name, value)| (name.clone(), Chosen::Stated(vec![value.clone()]))).collect()
-        }
-        chosen => vec![(name.to_owned(), chosen)],
+    if let Chosen::Guessed(Value::Object(fields)) = &chosen {
+        return fields.iter().map(|(name, value)| (name.clone(), Chosen::Guessed(value.clone()))).collect();
     }
+    if let Chosen::Stated(values) = &chosen
+        && let Some(Value::Object(fields)) = values.first()
+    {
+        return fields.iter().map(|(name, value)| (name.clone(), Chosen::Stated(vec![value.clone()]))).collect();
+    }
+    vec![(name.to_owned(), chosen)]
 }
 
 /// Returns the value of a parameter as text. The first item stands for a list, which is the same in each style.
