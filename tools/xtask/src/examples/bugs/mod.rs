@@ -42,9 +42,8 @@ pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result
     soaks.retain(|soak| names.is_empty() || names.iter().any(|name| soak.has_name(name)));
     let batch = Batch::new(NAME, cluster)?;
     let open = soaks.iter().copied().filter(|soak| batch.read_result(soak).is_none());
-    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) =
-        open.partition(|it| it.pair.name == SPINS && it.variant == Variant::Broken);
-    batch.soak_all(&others.chunks(at_once.get()).chain(alone.chunks(1)).collect::<Vec<_>>())?;
+    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| it.pair.name == SPINS);
+    batch.soak_all(&others.chunks(at_once.get()).chain(alone.chunks(at_once.get())).collect::<Vec<_>>())?;
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
 }
 
