@@ -83,3 +83,17 @@ kind: RoleBinding
 metadata: {name: hub-switchover, namespace: open-cluster-management-observability}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-switchover}
 subjects: [{kind: ServiceAccount, name: switchover, namespace: hub-soak}]
+---
+# The namespace of the parameter `dataNamespace`. The run keeps only the names of its Secrets.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: hub-switchover, namespace: hub-data}
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [list]}
+  - {apiGroups: [policy.open-cluster-management.io], resources: [policies], verbs: [list]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: hub-switchover, namespace: hub-data}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-switchover}
+subjects: [{kind: ServiceAccount, name: switchover, namespace: hub-soak}]

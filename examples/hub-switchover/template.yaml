@@ -12,6 +12,7 @@ spec:
     - {name: faultPhase, default: activation, enum: [primary-prep, activation, post-activation, finalization], description: "Phase at whose start the fault is injected"}
     - {name: faultTime, type: Duration, default: 30s, maximum: 5m, description: "Duration of the faults"}
     - {name: clusterLabel, default: name, description: "Label that the tested ManagedClusters have. All of them have `name`"}
+    - {name: dataNamespace, default: hub-data, description: "Namespace whose credentials and policies must survive each cycle"}
     - {name: schedule, default: schedule-acm, description: "Name of the BackupSchedule on both hubs"}
     - {name: restore, default: restore-acm-passive-sync, description: "Name of the passive Restore on both hubs"}
   runSpec:
@@ -101,6 +102,21 @@ spec:
                   - {key: local-cluster, operator: NotIn, values: ["true"]}
           - name: has-clusters
             assert: {conditions: [{expression: steps.clusters.outputs.count > 0, message: "no ManagedCluster has the label ${params.clusterLabel}"}]}
+          - name: credentials
+            list: &credentials
+              cluster: primary
+              apiVersion: v1
+              kind: Secret
+              namespace: "${params.dataNamespace}"
+              limit: 64
+              selector: {matchExpressions: [{key: cluster.open-cluster-management.io/backup, operator: Exists}]}
+          - name: resources
+            list: &resources {cluster: primary, apiVersion: policy.open-cluster-management.io/v1, kind: Policy, namespace: "${params.dataNamespace}", limit: 64}
+          - name: has-data
+            assert:
+              conditions:
+                - expression: steps.credentials.outputs.count + steps.resources.outputs.count > 0
+                  message: "${params.dataNamespace} has no Policy and no Secret with the label for backups; set dataNamespace"
           - name: cluster-in-backup
             forEach: {step: clusters}
             wait:
@@ -218,6 +234,18 @@ spec:
           - name: connected
             forEach: {step: clusters}
             wait: {<<: *connected, cluster: secondary}
+          - {name: clusters-now, list: {<<: *clusters, cluster: secondary}}
+          - {name: credentials-now, list: {<<: *credentials, cluster: secondary}}
+          - {name: resources-now, list: {<<: *resources, cluster: secondary}}
+          - name: data-intact
+            assert: &data-intact
+              conditions:
+                - expression: steps['clusters-now'].outputs.names == steps.clusters.outputs.names
+                  message: "the hub has the clusters [${steps['clusters-now'].outputs.names}] instead of [${steps.clusters.outputs.names}]"
+                - expression: steps['credentials-now'].outputs.names == steps.credentials.outputs.names
+                  message: "the hub has the credentials [${steps['credentials-now'].outputs.names}] instead of [${steps.credentials.outputs.names}]"
+                - expression: steps['resources-now'].outputs.names == steps.resources.outputs.names
+                  message: "the hub has the resources [${steps['resources-now'].outputs.names}] instead of [${steps.resources.outputs.names}]"
           - name: restart-api
             patch: {cluster: secondary, objectRef: *api, patch: {spec: {template: {metadata: {annotations: {soak.dev/restarted-by: "${run.uid}-${run.attempt}-${cycle.number}"}}}}}}
           - name: start-observability
@@ -311,6 +339,10 @@ spec:
           - {name: new-backup, timeout: 20m, wait: {<<: *new-backup, cluster: primary}}
           - {name: resume-sync, apply: *passive-restore}
           - {name: verify-cluster, forEach: {step: clusters}, timeout: 10m, wait: *connected}
+          - {name: clusters-now, list: *clusters}
+          - {name: credentials-now, list: *credentials}
+          - {name: resources-now, list: *resources}
+          - {name: data-intact-again, assert: *data-intact}
           - {name: verify-secondary, timeout: 15m, wait: *in-sync}
 
     injections:

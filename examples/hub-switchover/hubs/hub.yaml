@@ -15,6 +15,10 @@ apiVersion: v1
 kind: Namespace
 metadata: {name: cluster-1}
 ---
+apiVersion: v1
+kind: Namespace
+metadata: {name: hub-data}
+---
 apiVersion: config.openshift.io/v1
 kind: ClusterVersion
 metadata: {name: version}

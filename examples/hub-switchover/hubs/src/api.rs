@@ -13,12 +13,16 @@ use serde_json::{Value, json};
 
 use crate::objects::{Change, Hub, Kind, name};
 
-const KINDS: [Kind; 8] = [
+/// Label of the Secrets that backups contain.
+const BACKUP_LABEL: &str = "cluster.open-cluster-management.io/backup";
+const KINDS: [Kind; 10] = [
     Kind::AddOn,
     Kind::Backup,
     Kind::Cluster,
+    Kind::Credential,
     Kind::Deployment,
     Kind::Pod,
+    Kind::Policy,
     Kind::Restore,
     Kind::Schedule,
     Kind::Storage,
@@ -39,7 +43,9 @@ impl Connection {
 
     pub async fn read(&self) -> Result<Hub> {
         let list = async |kind| {
-            let objects = self.api(kind, &Value::Null).list(&ListParams::default()).await?;
+            let all = ListParams::default();
+            let selection = if kind == Kind::Credential { all.labels(BACKUP_LABEL) } else { all };
+            let objects = self.api(kind, &Value::Null).list(&selection).await?;
             anyhow::Ok((kind, objects.iter().map(|object| json!(object)).collect()))
         };
         Ok(Hub { id: self.id, objects: try_join_all(KINDS.map(list)).await?.into_iter().collect() })
@@ -91,8 +97,10 @@ fn resource(kind: Kind) -> ApiResource {
         Kind::AddOn => ("addon.open-cluster-management.io", "v1alpha1", "ClusterManagementAddOn"),
         Kind::Backup => ("velero.io", "v1", "Backup"),
         Kind::Cluster => ("cluster.open-cluster-management.io", "v1", "ManagedCluster"),
+        Kind::Credential => ("", "v1", "Secret"),
         Kind::Deployment => ("apps", "v1", "Deployment"),
         Kind::Pod => ("", "v1", "Pod"),
+        Kind::Policy => ("policy.open-cluster-management.io", "v1", "Policy"),
         Kind::Restore => ("cluster.open-cluster-management.io", "v1beta1", "Restore"),
         Kind::Schedule => ("cluster.open-cluster-management.io", "v1beta1", "BackupSchedule"),
         Kind::Storage => ("velero.io", "v1", "BackupStorageLocation"),

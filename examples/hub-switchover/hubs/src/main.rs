@@ -5,6 +5,7 @@
 
 mod api;
 mod clusters;
+mod data;
 mod objects;
 mod problems;
 mod restores;

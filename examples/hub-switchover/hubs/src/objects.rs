@@ -12,8 +12,11 @@ pub enum Kind {
     AddOn,
     Backup,
     Cluster,
+    /// A Secret with the label for backups.
+    Credential,
     Deployment,
     Pod,
+    Policy,
     Restore,
     Schedule,
     Storage,

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::{
-    clusters,
+    clusters, data,
     objects::{Change, Hub, Kind, name, phase, text},
     schedules,
     timing::{Clock, RETRY},
@@ -73,6 +73,9 @@ fn next_status(
     let seconds = clock.timing.restore / if syncs(restore) { 2.0 } else { 1.0 };
     if phase(restore) != "Running" || !clock.has_finished("restore", restore, seconds) {
         return None;
+    }
+    if result.is_none() {
+        changes.extend(data::restore(hub, backup, restore["spec"]["cleanupBeforeRestore"] != "None"));
     }
     Some(match result {
         Some("Failed") => status(error, "a restore of Velero has failed"),

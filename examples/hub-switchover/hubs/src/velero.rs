@@ -4,6 +4,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use serde_json::{Value, json};
 
 use crate::{
+    data,
     objects::{BACKUP_NAMESPACE, Change, Hub, Kind, name, phase, text},
     timing::Clock,
 };
@@ -48,14 +49,16 @@ pub fn reconcile(hub: &Hub, other: &Hub, clock: &mut Clock) -> Vec<Change> {
     changes
 }
 
-/// Returns the change that starts a backup. Its spec lists the managed clusters that it contains.
+/// Returns the change that starts a backup. Its spec has the names of the managed clusters, and the other objects.
 pub fn start_backup(hub: &Hub, series: &str, now: DateTime<Utc>) -> Change {
     let labels = json!({"velero.io/schedule-name": series, HUB_LABEL: hub.id});
     let metadata = json!({"name": format!("{series}-{}", now.format("%Y%m%d%H%M%S")), "namespace": BACKUP_NAMESPACE, "labels": labels});
     let clusters: Vec<&str> = hub.all(Kind::Cluster).map(name).filter(|name| *name != "local-cluster").collect();
     let phase = if series == ACTIVATIONS { "Completed" } else { "InProgress" };
     let status = json!({"phase": phase, "startTimestamp": now.to_rfc3339_opts(SecondsFormat::Secs, true)});
-    Change::Create(Kind::Backup, json!({"metadata": metadata, "spec": {"clusters": clusters}, "status": status}))
+    let mut spec = json!({"clusters": clusters});
+    data::back_up(hub, &mut spec);
+    Change::Create(Kind::Backup, json!({"metadata": metadata, "spec": spec, "status": status}))
 }
 
 pub fn series<'a>(hub: &'a Hub, wanted: &'a str) -> impl Iterator<Item = &'a Value> {
