@@ -1,4 +1,5 @@
 """Counts views in Redis. Its subscriber has no channel until a client watches an item."""
+import asyncio
 import contextlib
 import os
 from collections.abc import AsyncIterator
@@ -20,8 +21,10 @@ async def healthz(request: Request) -> Response:
 async def item(request: Request) -> Response:
     number = request.path_params["number"]
     try:
-        return JSONResponse({"id": number, "views": await redis.incr(f"views:{number}")})
-    except coredis.exceptions.RedisError:
+        # In both releases, a connection that breaks during its handshake can block all later calls, despite their timeouts.
+        async with asyncio.timeout(3):
+            return JSONResponse({"id": number, "views": await redis.incr(f"views:{number}")})
+    except (coredis.exceptions.RedisError, TimeoutError):
         return PlainTextResponse("try again later", 503)
 
 
