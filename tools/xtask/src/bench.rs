@@ -80,7 +80,7 @@ pub struct Options {
     name: Option<String>,
     /// Pairs or variants in `bugs`, such as `psycopg-pool` or `psycopg-pool-fixed`, and runs in `release`, such as `go-slower`. Defaults to all.
     pairs: Vec<String>,
-    /// Number of soaks at the same time in `bugs` and `release`. With too many, the machine answers too slowly for healthy services.
+    /// Number of soaks at the same time in `bugs`, `release` and `first-soak --faults`. With too many, the machine answers too slowly for healthy services.
     #[arg(long, default_value = "3")]
     at_once: NonZeroUsize,
     /// Faults of `init` in `first-soak`, such as `all`.
@@ -190,7 +190,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             return last_line(command);
         }
         (first_soak::NAME, Some(cluster)) => {
-            return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref());
+            return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref(), options.at_once);
         }
         (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.at_once),
         (release::NAME, Some(cluster)) => return release::run(cluster, &options.pairs, options.at_once),

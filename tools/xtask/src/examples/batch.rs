@@ -2,16 +2,18 @@
 
 use std::{
     fs,
-    panic::resume_unwind,
+    num::NonZeroUsize,
     path::{Path, PathBuf},
-    thread,
     time::Duration,
 };
 
 use anyhow::Result;
 use sha2::{Digest, Sha256};
 
-use super::generated_soak::{Outcome, Subject};
+use super::{
+    generated_soak::{Outcome, Subject},
+    pace::Pace,
+};
 use crate::{
     cluster::Running,
     images::{image::hexadecimal, operator_image},
@@ -20,8 +22,7 @@ use crate::{
     workspace,
 };
 
-/// Time between two starts. Services that restart together lose requests on a small machine.
-const STAGGER: Duration = Duration::from_secs(30);
+const STAGGER: Duration = Duration::from_secs(45);
 
 /// One soak of a benchmark.
 pub trait Case: Sync {
@@ -66,32 +67,20 @@ impl<'a> Batch<'a> {
         serde_json::from_slice(&fs::read(self.directory.join(case.name()).join(&self.result_file)).ok()?).ok()
     }
 
-    /// Soaks one group after the other.
-    pub fn soak_all<C: Case>(&self, groups: &[&[C]]) -> Result<()> {
-        if !groups.is_empty() {
-            self.cluster.load_image(&operator_image::for_tests()?)?;
-            let log = self.directory.join("operator.log");
-            let operator = Operator::start(&self.kubectl, &log, &[operator_image::option()])?;
-            groups.iter().try_for_each(|group| self.soak_together(group))?;
-            operator.stop()?;
+    /// Soaks some cases at a time. An error in one of them doesn't stop the others.
+    pub fn soak_all(&self, cases: &[impl Case], at_once: NonZeroUsize) -> Result<()> {
+        if cases.is_empty() {
+            return Ok(());
         }
+        // All images come first, because a build would starve the pods of a soak.
+        cases.iter().try_for_each(|case| case.prepare(self.cluster))?;
+        self.cluster.load_image(&operator_image::for_tests()?)?;
+        let log = self.directory.join("operator.log");
+        let operator = Operator::start(&self.kubectl, &log, &[operator_image::option()])?;
+        let results = Pace { at_once, stagger: STAGGER }.run(cases, |case| self.soak(case));
+        operator.stop()?;
         eprintln!("  reports: {}", self.directory.join("NAME/report.html").display());
-        Ok(())
-    }
-
-    fn soak_together(&self, group: &[impl Case]) -> Result<()> {
-        // A build would starve the pods of a soak.
-        group.iter().try_for_each(|case| case.prepare(self.cluster))?;
-        thread::scope(|scope| {
-            let mut threads = Vec::new();
-            for (case, position) in group.iter().zip(0..) {
-                threads.push(scope.spawn(move || {
-                    thread::sleep(STAGGER * position);
-                    self.soak(case)
-                }));
-            }
-            threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-        })
+        results.into_iter().collect()
     }
 
     fn soak(&self, case: &impl Case) -> Result<()> {

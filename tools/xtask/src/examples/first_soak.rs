@@ -1,13 +1,13 @@
 //! `cargo xtask bench first-soak`: gives the output of `kubectl soak init` to `apply` and `wait`, for healthy and defective workloads.
 
-use std::{panic::resume_unwind, path::Path, thread, time::Duration};
+use std::{num::NonZeroUsize, path::Path, time::Duration};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    examples::{generated_soak::Subject, leaks, web_service},
+    examples::{generated_soak::Subject, leaks, pace::Pace, web_service},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     operator::Operator,
@@ -18,8 +18,6 @@ use crate::{
 pub const NAME: &str = "first-soak";
 /// Time between the starts of two workloads. If several restarted together, the Services of a small machine would lag behind their pods.
 const STAGGER: Duration = Duration::from_secs(45);
-/// The same for soaks with more faults, which take three times as long, and start many containers.
-const STAGGER_WITH_FAULTS: Duration = Duration::from_secs(270);
 
 /// Workload in `examples/first-soak`, with the right result.
 struct Workload {
@@ -57,7 +55,7 @@ struct Trial {
 
 /// Soaks the workloads, or only those in a list with commas, and returns the figures. `faults` is the option of `init`. The manifests
 /// and reports remain in the target directory.
-pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>) -> Result<Value> {
+pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>, at_once: NonZeroUsize) -> Result<Value> {
     let is_selected = |it: &&Workload| only.is_none_or(|names| names.split(',').any(|name| name == it.name));
     let workloads: Vec<&Workload> = WORKLOADS.iter().filter(is_selected).collect();
     ensure!(!workloads.is_empty(), "--manifest must be the name of a file in examples/first-soak, without .yaml");
@@ -68,18 +66,11 @@ pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>) -> Resul
     }
     leaks::images::load_all(cluster)?;
     let operator = Operator::start(&kubectl, &directory.join("operator.log"), &[operator_image::option()])?;
-    let trials: Result<Vec<Trial>> = thread::scope(|scope| {
-        let mut threads = Vec::new();
-        for workload in &workloads {
-            if !threads.is_empty() {
-                thread::sleep(if faults.is_some() { STAGGER_WITH_FAULTS } else { STAGGER });
-            }
-            threads.push(scope.spawn(|| soak(workload, faults, &kubectl, &plugin, &directory)));
-        }
-        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
-    });
+    // Without more faults, a soak is so short that the time between the starts is limit enough.
+    let pace = Pace { at_once: if faults.is_some() { at_once } else { NonZeroUsize::MAX }, stagger: STAGGER };
+    let trials = pace.run(&workloads, |workload| soak(workload, faults, &kubectl, &plugin, &directory));
     operator.stop()?;
-    let trials = trials?;
+    let trials = trials.into_iter().collect::<Result<Vec<Trial>>>()?;
     let count = |has: fn(&Trial) -> bool| trials.iter().filter(|trial| has(trial)).count();
     let missed = workloads
         .iter()

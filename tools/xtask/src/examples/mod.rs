@@ -11,6 +11,7 @@ pub(crate) mod hub_switchover;
 pub(crate) mod leaks;
 pub(crate) mod manifests;
 pub(crate) mod nights;
+mod pace;
 pub(crate) mod raft;
 pub(crate) mod real_faults;
 pub(crate) mod release;

@@ -193,7 +193,7 @@ pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result
     let batch = Batch::new(NAME, cluster)?;
     let open: Vec<Release<'_>> =
         releases.iter().copied().filter(|release| batch.read_result(release).is_none()).collect();
-    batch.soak_all(&open.chunks(at_once.get()).collect::<Vec<_>>())?;
+    batch.soak_all(&open, at_once)?;
     Ok(figures(&releases.into_iter().filter_map(|it| Some((it, batch.read_result(&it)?))).collect::<Vec<_>>()))
 }
 

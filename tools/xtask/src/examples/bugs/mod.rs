@@ -43,7 +43,8 @@ pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result
     let batch = Batch::new(NAME, cluster)?;
     let open = soaks.iter().copied().filter(|soak| batch.read_result(soak).is_none());
     let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| it.pair.name == SPINS);
-    batch.soak_all(&others.chunks(at_once.get()).chain(alone.chunks(at_once.get())).collect::<Vec<_>>())?;
+    batch.soak_all(&others, at_once)?;
+    batch.soak_all(&alone, at_once)?;
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
 }
 
