@@ -13,17 +13,23 @@ case ${1:-}:$# in
     ;;
 esac
 target=$processor-unknown-linux-gnu
+# The musl target is not needed: glibc supports static linking, and resolves names without more files since 2.34.
+flags=-Ctarget-feature=+crt-static
 
 if [[ $(uname -m) != "$processor" ]]; then
   apt-get update
   apt-get install --yes --no-install-recommends "crossbuild-essential-$1"
   rustup target add "$target"
   export "CARGO_TARGET_${processor^^}_UNKNOWN_LINUX_GNU_LINKER=$processor-linux-gnu-gcc"
+  # In Debian 12's cross package for amd64, libm.a is a linker script that names the files of the native package.
+  if [[ $processor == x86_64 ]]; then
+    mkdir -p target/cross-libraries
+    sed 's#/usr/lib/x86_64-linux-gnu/#/usr/x86_64-linux-gnu/lib/#g' /usr/x86_64-linux-gnu/lib/libm.a >target/cross-libraries/libm.a
+    flags+=" -Lnative=target/cross-libraries"
+  fi
 fi
 
-# The musl target is not needed: glibc supports static linking, and resolves names without further files since 2.34.
-RUSTFLAGS="-C target-feature=+crt-static" \
-  cargo build --locked --profile dist --target "$target" --package soak-operator --bin soak-operator
+RUSTFLAGS=$flags cargo build --locked --profile dist --target "$target" --package soak-operator --bin soak-operator
 
 install -D "${CARGO_TARGET_DIR:-target}/$target/dist/soak-operator" "$2/soak-operator"
 install -d -m 1777 "$2/tmp"
