@@ -8,6 +8,7 @@ pub(crate) mod dns;
 pub(crate) mod effect;
 mod lifecycle;
 mod network;
+mod oom_kills;
 mod partition;
 pub(crate) mod prefix;
 mod pressure;

@@ -16,6 +16,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::node::{
     background::Background,
+    oom_kills::OomKills,
     process_scope::{parent_process, process_state},
     signals::has_ended,
 };
@@ -27,6 +28,8 @@ const CONTROLLERS: [&str; 3] = ["cpu", "cpuacct", "memory"];
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time after which a stressor that the kernel has killed starts again.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
+/// Time that a stressor has to exit before it is killed.
+const EXIT_TIME: Duration = Duration::from_millis(500);
 /// Option of the stressor that makes it live only as long as the helper.
 const SUPERVISED: &str = "--supervised";
 
@@ -56,7 +59,7 @@ pub(crate) fn is_stressor(proc: &Path, pid: u32) -> bool {
 
 impl Pressure {
     /// Starts the fault in the container of a process.
-    pub(crate) fn start(self, proc: &Path, pid: u32, until: DateTime<Utc>) -> io::Result<Background> {
+    pub(crate) fn start(self, proc: &Path, pod: &str, pid: u32, until: DateTime<Utc>) -> io::Result<Background> {
         // The parent belongs to the container runtime, and sees the cgroups of the node.
         let runtime = proc.join(parent_process(proc, pid).ok_or(io::ErrorKind::NotFound)?.to_string());
         // The paths of cgroups are relative to the namespace of their reader. Only this thread changes its namespace.
@@ -68,9 +71,9 @@ impl Pressure {
             pid,
             cgroups: find_cgroups(&runtime.join("root/sys/fs/cgroup"), &memberships),
         };
-        let before = container.kills().unwrap_or(0);
+        let kills = OomKills::start(&container.cgroups, pod);
         let stressor = self.spawn(&container, until)?;
-        Background::start(move |is_stopping| self.supervise(&container, stressor, (before, until), is_stopping))
+        Background::start(move |is_stopping| self.supervise(&container, stressor, kills, until, is_stopping))
     }
 
     fn spawn(self, container: &Container, until: DateTime<Utc>) -> io::Result<Child> {
@@ -104,13 +107,17 @@ impl Pressure {
         self,
         container: &Container,
         first: Child,
-        (before, until): (u64, DateTime<Utc>),
+        mut kills: OomKills,
+        until: DateTime<Utc>,
         is_stopping: &dyn Fn() -> bool,
     ) -> io::Result<FaultFigures> {
         let (mut stressor, mut restart_at) = (Some(first), None);
-        let (mut kills, mut stressor_kills) = (before, 0);
+        let mut stressor_kills = 0;
         loop {
             let is_last = is_stopping() || !container.is_running();
+            if is_last && let Some(child) = &mut stressor {
+                ask_to_exit(child)?;
+            }
             if let Some(status) = stressor.as_mut().map(Child::try_wait).transpose()?.flatten() {
                 stressor_kills += u64::from(status.signal() == Some(9));
                 (stressor, restart_at) = (None, Some(Instant::now() + RESTART_DELAY));
@@ -118,21 +125,26 @@ impl Pressure {
             if is_last {
                 break;
             }
-            kills = container.kills().unwrap_or(kills);
+            kills.update();
             if restart_at.take_if(|at| *at <= Instant::now()).is_some() && Utc::now() < until {
                 stressor = self.spawn(container, until).ok();
                 restart_at = stressor.is_none().then(|| Instant::now() + RESTART_DELAY);
             }
             thread::sleep(POLL_INTERVAL);
         }
-        let all = container.kills().unwrap_or(kills).saturating_sub(before);
+        let all = kills.finish();
         if let Some(mut child) = stressor {
             child.kill().and_then(|()| child.wait())?;
         }
+        if self.memory_bytes == 0 {
+            return Ok(FaultFigures::default());
+        }
         let stressor_kills = stressor_kills.min(all);
-        let [target_kills, stressor_kills] =
-            [all - stressor_kills, stressor_kills].map(|it| Some(it).filter(|_| self.memory_bytes > 0));
-        Ok(FaultFigures { target_kills, stressor_kills, ..FaultFigures::default() })
+        Ok(FaultFigures {
+            target_kills: Some(all - stressor_kills),
+            stressor_kills: Some(stressor_kills),
+            ..FaultFigures::default()
+        })
     }
 }
 
@@ -140,17 +152,16 @@ impl Container {
     fn is_running(&self) -> bool {
         process_state(&self.proc, self.pid).is_some_and(|state| !has_ended(state))
     }
+}
 
-    /// Returns the number of processes that the kernel has killed for lack of memory.
-    fn kills(&self) -> Option<u64> {
-        let files = self
-            .cgroups
-            .iter()
-            .flat_map(|cgroup| ["memory.events", "memory.oom_control"].map(|name| cgroup.join(name)));
-        files
-            .filter_map(|file| fs::read_to_string(file).ok())
-            .find_map(|text| text.lines().find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok()))
+/// Gives a stressor time to exit without a signal, so that its status shows whether the kernel has just killed it.
+fn ask_to_exit(stressor: &mut Child) -> io::Result<()> {
+    drop(stressor.stdin.take());
+    let started = Instant::now();
+    while stressor.try_wait()?.is_none() && started.elapsed() < EXIT_TIME {
+        thread::sleep(POLL_INTERVAL);
     }
+    Ok(())
 }
 
 /// Returns the directories of the cgroups in `/proc/PID/cgroup` that limit CPU and memory.

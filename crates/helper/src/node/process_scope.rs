@@ -23,7 +23,8 @@ impl ProcessScope<'_> {
         is_in_pod && paths.flat_map(|path| path.split(['/', ':'])).any(|part| self.matches_part(part))
     }
 
-    fn matches_part(self, part: &str) -> bool {
+    /// Returns whether this is the name of the cgroup of the scope.
+    pub(crate) fn matches_part(self, part: &str) -> bool {
         match self {
             Self::Container(_, id) => {
                 let part = part.strip_suffix(".scope").unwrap_or(part);

@@ -54,7 +54,7 @@ fn has_queue(task: &NodeTask<'_>) -> io::Result<Option<bool>> {
 impl Action for Pressure {
     fn inject(&self, task: &NodeTask<'_>) -> io::Result<ActionState> {
         let Some(pid) = task.first_process()? else { return Ok(ActionState::TargetMissing) };
-        task.background.replace(Some(self.start(task.proc, pid, task.until)?));
+        task.background.replace(Some(self.start(task.proc, task.pod, pid, task.until)?));
         Ok(ActionState::Done("the stressor runs".into()))
     }
 
