@@ -2,6 +2,8 @@
 
 use std::{
     fs,
+    io::{BufRead, BufReader, Write},
+    net::TcpListener,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -75,4 +77,33 @@ fn commands_read_volume_of_format_1_and_name_cure_of_errors() {
         call(&store.join("format-1"), &["logs", "night-1"]).unwrap_err().contains("a directory for each namespace")
     );
     assert!(call(&store.join("missing"), &["cycles", "night-1"]).unwrap_err().contains("does not exist"));
+}
+
+/// Returns the error of the plugin for a mock of S3 that gives each request the same response.
+fn error_for_bucket(status: u16, body: &'static str) -> String {
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", server.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut client in server.incoming().flatten() {
+            BufReader::new(&client).lines().map_while(Result::ok).find(String::is_empty);
+            _ = write!(client, "HTTP/1.1 {status} Error\r\nconnection: close\r\n\r\n<Error>{body}</Error>");
+        }
+    });
+    let mut command = Command::new(plugin_path());
+    command.env_clear().envs([("AWS_ENDPOINT_URL", endpoint.as_str()), ("AWS_ALLOW_HTTP", "true")]);
+    command.envs([("AWS_ACCESS_KEY_ID", "key"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
+    String::from_utf8(command.args(["history", "nightly", "--from=s3://results"]).output().unwrap().stderr).unwrap()
+}
+
+#[test]
+fn bucket_in_other_region_needs_region_and_no_login() {
+    for (status, body, is_region) in [
+        (301, "<Code>PermanentRedirect</Code>", true),
+        (400, "<Code>AuthorizationHeaderMalformed</Code><Message>the region 'us-east-1' is wrong</Message>", true),
+        (400, "<Code>AuthorizationHeaderMalformed</Code><Message>the key is empty</Message>", false),
+        (403, "<Code>InvalidAccessKeyId</Code>", false),
+    ] {
+        let error = error_for_bucket(status, body);
+        assert_eq!((error.contains("AWS_REGION"), error.contains("login")), (is_region, !is_region), "{error}");
+    }
 }

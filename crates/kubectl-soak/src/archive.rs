@@ -5,7 +5,7 @@ use std::path::Path;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::{
-    cluster::{ClusterError, login_remedy, volume_path},
+    cluster::{ClusterError, volume_path},
     error::CliError,
     output::print::warn,
     report::RunRecords,
@@ -52,10 +52,7 @@ impl Archive {
     }
 
     fn failed(&self, error: StoreError) -> CliError {
-        match login_remedy(&self.url) {
-            Some(remedy) => ClusterError::Login { error, remedy }.into(),
-            None => ClusterError::Store(error).into(),
-        }
+        ClusterError::with_login_advice(error, &self.url).into()
     }
 
     async fn namespaces(&self) -> Result<Vec<String>, CliError> {

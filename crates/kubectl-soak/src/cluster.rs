@@ -78,6 +78,16 @@ pub enum ClusterError {
     Store(#[from] StoreError),
 }
 
+impl ClusterError {
+    /// Returns the error for a failed access to an object store with the credentials of the environment.
+    pub(crate) fn with_login_advice(error: StoreError, url: &str) -> Self {
+        match (&error, login_remedy(url)) {
+            (StoreError::WrongRegion(_), _) | (_, None) => Self::Store(error),
+            (_, Some(remedy)) => Self::Login { error, remedy },
+        }
+    }
+}
+
 impl From<kube::Error> for ClusterError {
     fn from(error: kube::Error) -> Self {
         Self::Api(classify(&error))
@@ -350,15 +360,14 @@ impl Cluster {
             (spec.endpoint, spec.region) = (None, None);
         }
         let result = async { read(soak_store::connect(&spec, secret.as_ref(), &settings)?).await }.await;
-        result.map_err(|error| match login_remedy(&spec.url).filter(|_| secret.is_none()) {
-            Some(remedy) => ClusterError::Login { error, remedy },
-            None => error.into(),
-        })
+        result.map_err(
+            |error| if secret.is_some() { error.into() } else { ClusterError::with_login_advice(error, &spec.url) },
+        )
     }
 }
 
 /// Returns how users pass their login to the plugin for the cloud of an object store.
-pub(crate) fn login_remedy(url: &str) -> Option<&'static str> {
+fn login_remedy(url: &str) -> Option<&'static str> {
     match url.split_once("://")?.0 {
         "s3" => Some("run `eval \"$(aws configure export-credentials --format env)\"`"),
         "az" => Some("after `az login`, set AZURE_USE_AZURE_CLI=true"),

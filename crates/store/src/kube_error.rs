@@ -18,6 +18,9 @@ pub enum StoreError {
     /// A quota has no room. A retry may succeed after a user has raised it.
     #[error("{0}")]
     QuotaExceeded(String),
+    /// The bucket is in another region. A retry may succeed after a user has changed the environment.
+    #[error("{0}")]
+    WrongRegion(String),
     /// A retry can't succeed. The message says what to change.
     #[error("{0}")]
     Permanent(String),
@@ -29,7 +32,7 @@ pub enum StoreError {
 impl StoreError {
     /// Returns whether a retry may succeed.
     pub const fn is_transient(&self) -> bool {
-        matches!(self, Self::Transient(_) | Self::QuotaExceeded(_))
+        matches!(self, Self::Transient(_) | Self::QuotaExceeded(_) | Self::WrongRegion(_))
     }
 }
 

@@ -8,10 +8,24 @@ use soak_api::text::cut;
 
 /// Length to which an error message is truncated before it is normalized, in bytes.
 const MAX_MESSAGE: usize = 4_096;
+/// Signs of a request to the wrong region of S3: a redirect without a location, and the codes of two errors. `object_store` keeps the
+/// types of these errors private.
+const WRONG_REGION: [&str; 3] = [
+    "incorrectly configured region",
+    "<Code>AuthorizationHeaderMalformed</Code>",
+    "<Code>IllegalLocationConstraintException</Code>",
+];
 
 /// Converts an error and adds a solution. The message is the same for each attempt and contains no secrets from URLs.
 pub(crate) fn store_error(context: &str, error: &Error) -> StoreError {
-    let message = normalize_message(&cut(&error.to_string(), MAX_MESSAGE));
+    let original = cut(&error.to_string(), MAX_MESSAGE);
+    let message = normalize_message(&original);
+    // A malformed header can also have a malformed key.
+    if WRONG_REGION.iter().any(|sign| original.contains(sign)) && original.contains("region") {
+        return StoreError::WrongRegion(format!(
+            "{context}: {message}; set AWS_REGION to the region of the bucket, or objectStore.region if the credentials are in a Secret"
+        ));
+    }
     match error {
         Error::Unauthenticated { .. } => {
             StoreError::Permanent(format!("{context}: {message}; check the credentials in the Secret"))
