@@ -152,6 +152,7 @@ async fn history_starts_with_existing_runs_and_has_those_with_short_ttl() {
     assert_eq!(nightly.entries().len(), 3);
     let site = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(&nightly.namespace.name);
     nightly.call(&["history", "nightly", "-o", &site.to_string_lossy()]);
+    assert!(site.join(".nojekyll").exists());
     let page = crate::support::browser::document(&site.join("index.html"));
     assert!(page.contains("href=\"runs/n2-"));
     assert!(!page.contains("runs/n3-"));

@@ -60,7 +60,10 @@ pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result
         None => print(&nights.to_text()),
         Some(directory) => {
             let links = write_reports(source, &entries, directory).await?;
-            write_files(directory, vec![("index.html", nights.to_html(&links)?)])
+            write_files(directory, vec![("index.html", nights.to_html(&links)?)])?;
+            // Otherwise, GitHub Pages runs Jekyll, which hides artifacts whose names start with `_` or a dot.
+            let path = directory.join(".nojekyll");
+            fs::write(&path, "").map_err(|source| CliError::Write { path, source })
         }
     }
 }
