@@ -262,6 +262,19 @@ pub fn prometheus() -> Result<PathBuf> {
     debian_server("prometheus", "usr/bin/prometheus")
 }
 
+/// Returns the path of promtool. After Debian 12, and in Ubuntu 24.04, it has its own package.
+pub fn promtool() -> Result<PathBuf> {
+    let bundled = prometheus()?.with_file_name("promtool");
+    if bundled.exists() { Ok(bundled) } else { debian_server("promtool", "usr/bin/promtool") }
+}
+
+/// Returns a sysroot with the standard library of the installed Rust compiler for another target.
+pub fn rust_standard_library(target: &str) -> Result<PathBuf> {
+    let output = String::from_utf8(Command::new("rustc").arg("--version").output()?.stdout)?;
+    let version = output.split(' ').nth(1).context("rustc printed no version")?;
+    conda_prefix(&format!("rust-std-{target}"), version, "lib/rustlib")
+}
+
 /// Returns the directory with the source of a Go module that `tools/xtask/go/WRAPPER/go.mod` requires.
 pub fn module_source(wrapper: &str, module: &str) -> Result<PathBuf> {
     let directory = workspace::root().join("tools/xtask/go").join(wrapper);
@@ -309,10 +322,7 @@ pub fn debian_server(package: &str, file: &str) -> Result<PathBuf> {
         return Ok(binary);
     }
     fs::create_dir_all(&directory)?;
-    // Only the update needs root.
-    if nix::unistd::geteuid().is_root() {
-        apt(&["update"])?;
-    }
+    update_package_lists()?;
     run_in(&directory, "apt-get", &["download", package])?;
     let package = fs::read_dir(&directory)?
         .filter_map(|entry| Some(entry.ok()?.path()))
@@ -321,6 +331,11 @@ pub fn debian_server(package: &str, file: &str) -> Result<PathBuf> {
     run_in(&directory, "dpkg-deb", &["-x", &package.display().to_string(), "."])?;
     fs::remove_file(package)?;
     Ok(binary)
+}
+
+/// Updates the lists of Debian's packages. Without root, the present ones must do.
+pub fn update_package_lists() -> Result<()> {
+    if nix::unistd::geteuid().is_root() { apt(&["update"]) } else { Ok(()) }
 }
 
 /// Returns the command for a program that Debian doesn't have. Installs it from conda-forge unless it is in the PATH.
@@ -338,15 +353,20 @@ fn is_installed(program: &str) -> bool {
 
 /// Returns the path of a program from a package of conda-forge. Installs the package if it is missing.
 pub fn install_from_conda(package: &str, version: &str, program: &str) -> Result<PathBuf> {
+    let binary = format!("bin/{program}");
+    Ok(conda_prefix(package, version, &binary)?.join(binary))
+}
+
+/// Returns the directory of a package of conda-forge. Installs the package if the directory lacks `file`.
+fn conda_prefix(package: &str, version: &str, file: &str) -> Result<PathBuf> {
     let prefix = cache().join(format!("bin/{package}-{version}"));
-    let binary = prefix.join("bin").join(program);
-    if !binary.exists() {
+    if !prefix.join(file).exists() {
         eprintln!("installing {package} {version} from conda-forge");
         let (prefix, spec) = (format!("--prefix={}", prefix.display()), format!("{package}={version}"));
         workspace::run("micromamba", &["create", "--quiet", "--yes", &prefix, "--channel=conda-forge", &spec], &[])
             .with_context(|| format!("failed to install {package} {version} with micromamba"))?;
     }
-    Ok(binary)
+    Ok(prefix)
 }
 
 /// Returns the path of a program. Installs the Debian package of the same name if it is missing.

@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 use crate::{
     bench,
     checks::{
-        audit, faults, installation, integrations, linters, nodes,
+        audit, faults, installation, integrations, kernel, linters, nodes,
         summary::{Summary, describe_panics, part},
-        text,
+        text, windows,
     },
     cluster::{self, Running},
     examples::{ci_soak, hub_switchover, leaks, nights, raft, search, web_service},
@@ -87,6 +87,10 @@ enum Group {
     Installation,
     /// The packaged chart and the released image on three nodes, with a private registry and lost nodes. Without a group, only `--all` includes it. The last line is JSON.
     Nodes,
+    /// The helper on Debian's kernel with cgroup v2, in QEMU. Without a group, only `--all` includes it. The last line is JSON.
+    Kernel,
+    /// Compilation of the plugin for Windows. Requires micromamba. Without a group, only `--all` includes it.
+    Windows,
     /// Attacks by hostile tenants and servers. The last line is JSON.
     Hostile,
     /// The fault campaign. Without a group, only `--all` also runs it with disabled guards. The last line is JSON.
@@ -104,7 +108,7 @@ pub struct Options {
     /// Keep the clusters after the tests.
     #[arg(long)]
     keep_cluster: bool,
-    /// Build the newest Kubernetes from source, and also run the slow tests of rare cases, the whole audit, the coverage, the integrations, the dashboards, the installation, several nodes, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
+    /// Build the newest Kubernetes from source, and also run the slow tests of rare cases, the whole audit, the coverage, the integrations, the dashboards, the installation, several nodes, cgroup v2, the plugin for Windows, the chart on older versions of Kubernetes, the examples ci-soak, hub-switchover, nights, raft-resilience, search and web-service, and the fault campaign with 1,000 seeds. Takes hours.
     #[arg(long, conflicts_with = "group")]
     pub all: bool,
 }
@@ -142,6 +146,8 @@ pub fn run(options: &Options) -> Result<()> {
         Some(Group::Chart) => with_cluster(CHART_CLUSTER, options, |cluster| chart(cluster, filter)),
         Some(Group::Installation) => install_on_new_cluster(options),
         Some(Group::Nodes) => on_several_nodes(options),
+        Some(Group::Kernel) => kernel::run(filter),
+        Some(Group::Windows) => windows::run(),
         Some(Group::Hostile) => with_cluster(CLUSTER, options, |cluster| hostile(filter, &environment(cluster)?, &[])),
         Some(Group::Faults) => campaign(options),
     }
@@ -202,6 +208,8 @@ fn long_groups(options: &Options, summary: &mut Summary) {
     }
     summary.run("installation", || install_on_new_cluster(options));
     summary.run("several nodes", || on_several_nodes(options));
+    summary.run("cgroup v2", || kernel::run(None));
+    summary.run("plugin for Windows", windows::run);
     summary.run("hub switchover", || {
         let result = [None, Some("all".to_owned())].into_iter().try_for_each(|scenario| {
             let options = hub_switchover::Options { fast: true, cycles: 20, resume: false, scenario };
@@ -259,7 +267,7 @@ fn manifests(filter: Option<&str>) -> Result<()> {
     let environment = [
         ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
         ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),
-        ("SOAK_TEST_PROMTOOL", text(&tools::prometheus()?.with_file_name("promtool"))),
+        ("SOAK_TEST_PROMTOOL", text(&tools::promtool()?)),
     ];
     run_tests("offline", &filter.into_iter().collect::<Vec<_>>(), &environment)
 }

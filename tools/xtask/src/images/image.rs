@@ -164,6 +164,12 @@ impl ImageSpec {
         self
     }
 
+    /// Writes the files into a directory, in place of its content.
+    pub fn unpack(&self, directory: &Path) -> Result<()> {
+        _ = fs::remove_dir_all(directory);
+        Ok(tar::Archive::new(create_layer(self)?.as_slice()).unpack(directory)?)
+    }
+
     /// Makes the image smaller, which takes longer.
     #[must_use]
     pub fn small(mut self) -> Self {
