@@ -167,9 +167,9 @@ reasons! {
     Recovered = "Recovered";
     /// The system did not recover from the fault in time.
     NotRecovered = "NotRecovered", "Check the system, or increase `recovery.timeout`";
-    /// The fault has not tested the system: the condition in `effect` never became true, which makes the cycle inconclusive, or the
-    /// cluster ignores NetworkPolicies, which fails the injection.
-    NoEffect = "NoEffect", "Check the target of the fault and the condition in `effect`, or use `mode: Node`";
+    /// The fault has not tested the system: the condition in `effect` never became true, no packet of the peers or no client arrived, or a
+    /// peer was replaced, which makes the cycle inconclusive; or the cluster ignores NetworkPolicies, which fails the injection.
+    NoEffect = "NoEffect", "Check the target, the peers and the condition in `effect`, or use `mode: Node`";
     /// The operator can't confirm that a background fault overlapped a foreground step, so the cycle has not tested the fault.
     NoOverlap = "NoOverlap";
     /// The limits of the administrator don't allow the injection.
