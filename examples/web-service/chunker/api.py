@@ -15,11 +15,9 @@ import prometheus_client
 import pypdf
 from aiohttp import web
 
-from . import database, metrics, switches, telemetry
+from . import database, metrics, strategies, switches, telemetry
 from .strategies import STRATEGIES
 from .work import OperationFailed, Worker
-
-_SHOWN_CHUNKS = 5
 
 
 @dataclass
@@ -89,10 +87,9 @@ class Api:
             raise ValueError("the document is empty")
         return web.json_response({"text": text})
 
-    async def _preview(self, text: str, strategy: str) -> dict[str, object]:
+    async def _preview(self, text: str, strategy: str) -> strategies.Preview:
         with self._worker.operation(text, strategy):
-            chunks = await self._worker.split(text, strategy)
-        return {"count": len(chunks), "chunks": chunks[:_SHOWN_CHUNKS]}
+            return await self._worker.run(strategies.preview, text, strategy)
 
     async def preview(self, request: web.Request) -> web.StreamResponse:
         text, names = _read_job(await request.json())
@@ -113,7 +110,7 @@ class Api:
     async def _apply(self, body: Any, report: Callable[[int], Awaitable[None]] | None = None) -> dict[str, int]:
         text, names = _read_job(body)
         with self._worker.operation(text, names[0]):
-            chunks = await self._worker.split(text, names[0])
+            chunks = await self._worker.run(strategies.split, text, names[0])
             with telemetry.span("store"):
                 document = await self.store.store(names[0], [it["text"] for it in chunks], self.switches.applies("skew"), report)
         return {"id": document, "count": len(chunks)}

@@ -2,20 +2,33 @@
 
 import re
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import TypedDict
 
 SIZE = 500
 """Maximum number of characters of a chunk."""
 
+_SHOWN_CHUNKS = 5
 _WORD = re.compile(r"\w+")
-_SENTENCE_END = re.compile(r"(?<=[.!?]\s)")
-_HEADING = re.compile(r"^(?=#{1,6} )", re.MULTILINE)
+_SENTENCE_END = re.compile(r"[.!?]\s")
+_HEADING = re.compile(r"\n(?=#{1,6} )")
 
 
 class Chunk(TypedDict):
     text: str
     words: int
+
+
+class Preview(TypedDict):
+    count: int
+    chunks: list[Chunk]
+
+
+def _split_after(pattern: re.Pattern[str], text: str) -> list[str]:
+    """Splits after each match. A look-behind would do the same, but is tried at each character."""
+    ends = [match.end() for match in pattern.finditer(text)]
+    return [text[start:end] for start, end in zip([0, *ends], [*ends, len(text)], strict=True) if start < end]
 
 
 def _join(parts: Iterable[str], size: int) -> list[str]:
@@ -34,23 +47,25 @@ def _character(text: str, size: int = SIZE) -> list[str]:
 
 
 def _recursive(text: str, size: int = SIZE, separators: tuple[str, ...] = ("\n\n", "\n", ". ", " ")) -> list[str]:
-    if len(text) <= size or not separators:
+    if 0 < len(text) <= size:
+        return [text]
+    if not separators:
         return _character(text, size)
-    parts = re.split(f"(?<={re.escape(separators[0])})", text)
+    parts = _split_after(re.compile(re.escape(separators[0])), text)
     return _join((piece for part in parts for piece in _recursive(part, size, separators[1:])), size)
 
 
 def _markdown(text: str) -> list[str]:
-    return [chunk for section in _HEADING.split(text) for chunk in _recursive(section)]
+    return [chunk for section in _split_after(_HEADING, text) for chunk in _recursive(section)]
 
 
 def _semantic(text: str) -> list[str]:
     """Starts a chunk at each sentence that shares no word with the previous one."""
     topics: list[list[str]] = []
     previous: set[str] = set()
-    for sentence in _SENTENCE_END.split(text):
+    for sentence in _split_after(_SENTENCE_END, text):
         words = set(_WORD.findall(sentence.lower()))
-        if not words & previous:
+        if words.isdisjoint(previous):
             topics.append([])
         topics[-1].extend(_recursive(sentence))
         previous = words
@@ -62,7 +77,7 @@ def _hierarchical(text: str) -> list[str]:
 
 
 def _hybrid(text: str) -> list[str]:
-    return [chunk for section in _HEADING.split(text) for chunk in _semantic(section)]
+    return [chunk for section in _split_after(_HEADING, text) for chunk in _semantic(section)]
 
 
 STRATEGIES: dict[str, Callable[[str], list[str]]] = {
@@ -75,12 +90,28 @@ STRATEGIES: dict[str, Callable[[str], list[str]]] = {
 }
 
 
-def split(text: str, strategy: str, slowdown: float = 0) -> list[Chunk]:
-    """Returns the chunks of a document. Together, they contain each character once. `slowdown` is the switch `slow`."""
+@contextmanager
+def _slowed(strategy: str, slowdown: float) -> Iterator[None]:
     start = time.thread_time()
-    chunks: list[Chunk] = [{"text": chunk, "words": len(_WORD.findall(chunk))} for chunk in STRATEGIES[strategy](text)]
+    yield
     if strategy == "semantic":
         end = start + (time.thread_time() - start) * (1 + slowdown)
         while time.thread_time() < end:
             pass
-    return chunks
+
+
+def _describe(chunks: list[str]) -> list[Chunk]:
+    return [{"text": chunk, "words": len(_WORD.findall(chunk))} for chunk in chunks]
+
+
+def split(text: str, strategy: str, slowdown: float = 0) -> list[Chunk]:
+    """Returns the chunks of a document. Together, they contain each character once. `slowdown` is the switch `slow`."""
+    with _slowed(strategy, slowdown):
+        return _describe(STRATEGIES[strategy](text))
+
+
+def preview(text: str, strategy: str, slowdown: float = 0) -> Preview:
+    """Returns the number of chunks, and the first ones."""
+    with _slowed(strategy, slowdown):
+        chunks = STRATEGIES[strategy](text)
+        return {"count": len(chunks), "chunks": _describe(chunks[:_SHOWN_CHUNKS])}

@@ -34,7 +34,8 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [create, get, list, watch, patch, delete]}
   - {apiGroups: [""], resources: [pods/log], verbs: [get]}
   - {apiGroups: [""], resources: [pods/exec], verbs: [create]}
-  - {apiGroups: [""], resources: [services], verbs: [list, watch]}
+  - {apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch]}
+  - {apiGroups: [""], resources: [services], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [services/proxy], verbs: [get, update]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [chunker, alertmanager], verbs: [get]}
   - {apiGroups: [apps], resources: [deployments, deployments/scale], verbs: [get, list, watch, patch]}

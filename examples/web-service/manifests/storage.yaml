@@ -1,4 +1,4 @@
-# PostgreSQL, a proxy in front of it that can add latency, and an object store. Their data lasts as long as their pods.
+# PostgreSQL and an object store. Their data lasts as long as their pods.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: postgres}
@@ -19,6 +19,8 @@ spec:
         - name: postgres
           image: localhost/web-service-postgres:1
           command: [/usr/lib/postgresql/15/bin/postgres, -D, /data/postgres, -h, "*", -k, /tmp, --hba_file=/config/pg_hba.conf, --jit=off]
+          # Without a request, a busy node gives the database almost no CPU time.
+          resources: {requests: {cpu: 200m}}
           startupProbe: {tcpSocket: {port: 5432}, periodSeconds: 1, failureThreshold: 120}
           volumeMounts: [{name: data, mountPath: /data}, {name: config, mountPath: /config}]
       volumes:
@@ -28,39 +30,14 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: postgres}
-spec: {selector: {app: postgres}, ports: [{port: 5432}]}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: toxiproxy}
-spec:
-  selector: {matchLabels: {app: toxiproxy}}
-  strategy: {type: Recreate}
-  template:
-    metadata: {labels: {app: toxiproxy}}
-    spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      containers:
-        - name: toxiproxy
-          image: localhost/toxiproxy:1
-          args: [-host, 0.0.0.0, -config, /config/proxies.json]
-          startupProbe: {tcpSocket: {port: 8474}, periodSeconds: 1, failureThreshold: 120}
-          volumeMounts: [{name: config, mountPath: /config}]
-      volumes: [{name: config, configMap: {name: database}}]
----
-apiVersion: v1
-kind: Service
 metadata: {name: database}
-spec: {selector: {app: toxiproxy}, ports: [{name: postgres, port: 5432}, {name: toxiproxy, port: 8474}]}
+spec: {selector: {app: postgres}, ports: [{name: postgres, port: 5432}]}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: database}
 data:
   pg_hba.conf: host all all all scram-sha-256
-  proxies.json: '[{"name": "postgres", "listen": "0.0.0.0:5432", "upstream": "postgres:5432", "enabled": true}]'
 ---
 apiVersion: apps/v1
 kind: Deployment

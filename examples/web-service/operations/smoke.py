@@ -33,4 +33,6 @@ async def apply() -> int:
 require(client.call("/healthz")["version"] == sys.argv[1], "another version responds")
 previews = client.call("/api/compare", {"text": _TEXT, "strategies": list(STRATEGIES)})
 require(all(previews[name]["count"] >= 10 for name in STRATEGIES), "a strategy returns too few chunks")
+large = client.call("/api/preview", {"text": client.document(100_000), "strategy": "character"})
+require(large["count"] == 200, "a large document has the wrong number of chunks")
 require(client.call(f"/api/documents/{asyncio.run(apply())}")["text"] == _TEXT, "the stored document differs")

@@ -1,8 +1,9 @@
-# Each pod leaks 1 MB per second.
+# Each pod leaks 150 KB per second, which is under 2 KB for each request at the full size.
 apiVersion: soak.dev/v1alpha1
 kind: SoakRun
 metadata: {name: leak, namespace: web-service}
 spec:
   serviceAccountName: soak
   templateRef: {name: load}
-  parameters: [{name: switches, value: "leak=1000000"}]
+  cycles: 10
+  parameters: [{name: switches, value: "leak=150000"}]

@@ -21,17 +21,13 @@ spec:
     phases:
       - name: faults
         steps:
-          - name: service
-            wait: {objectRef: {apiVersion: v1, kind: Service, name: chunker}, successCondition: has(object.spec.clusterIP)}
-            outputs: [{name: health, value: "'http://' + object.spec.clusterIP + ':8080/healthz/database'"}]
-          - name: proxy
-            wait: {objectRef: {apiVersion: v1, kind: Service, name: database}, successCondition: has(object.spec.clusterIP)}
-            outputs: [{name: url, value: "'http://' + object.spec.clusterIP + ':8474'"}]
           - name: documents
             background: true
             pod:
               command: [python3, -m, operations.documents]
               template: {spec: {terminationGracePeriodSeconds: 120, containers: [{image: "${params.image}", envFrom: [{secretRef: {name: chunker}}]}]}}
+          # This time shows what is normal for the load.
+          - {name: calm, sleep: &pause {duration: "${params.scale == 'fast' ? '8s' : '1m'}"}}
 
           - name: kill-pod
             inject:
@@ -39,8 +35,8 @@ spec:
                 target: &service {selector: {matchLabels: {app: chunker, track: stable}}}
                 podKill: {force: true}
                 effect: &not-ready {objectRef: &deployment {apiVersion: apps/v1, kind: Deployment, name: chunker}, successCondition: "!ready(object)"}
-                recovery: &ready {objectRef: *deployment, successCondition: ready(object), timeout: 30s}
-          - {name: after-kill, sleep: &pause {duration: "${params.scale == 'fast' ? '8s' : '1m'}"}}
+                recovery: &ready {load: arrivals, objectRef: *deployment, successCondition: ready(object), timeout: 30s}
+          - {name: after-kill, sleep: *pause}
 
           - name: pause-database
             inject:
@@ -48,29 +44,29 @@ spec:
                 target: &database {selector: {matchLabels: {app: postgres}}}
                 process: {signal: SIGSTOP}
                 duration: 12s
-                effect: &unreachable {probe: {url: "${steps.service.outputs.health}", successCondition: response.status != 200}}
-                recovery: &reachable {probe: {url: "${steps.service.outputs.health}", successCondition: response.status == 200}, timeout: 30s}
+                recovery: &recovered {load: arrivals, timeout: 30s}
           - {name: after-pause, sleep: *pause}
 
           - name: latency
             inject:
               template:
-                toxiproxy: {url: "${steps.proxy.outputs.url}", proxies: [postgres], type: latency, attributes: {latency: 200}}
+                target: *database
+                network: {peerSelector: &clients {matchLabels: {app: chunker}}, delay: 200ms}
                 duration: 12s
-                recovery: *reachable
+                recovery: *recovered
           - {name: after-latency, sleep: *pause}
 
           - name: partition
             inject:
               template:
                 target: *database
-                network: {peerSelector: {matchLabels: {app: toxiproxy}}}
+                network: {peerSelector: *clients}
                 duration: 12s
-                effect: *unreachable
-                recovery: *reachable
+                recovery: *recovered
           - {name: after-partition, sleep: *pause}
 
-          # On this signal, the service allocates more memory than its container may use.
+          # On this signal, the service allocates more memory than its container may use. With cgroup v1, a `stress` fault would only get
+          # its own process killed.
           - name: exhaust-memory
             inject:
               template:
@@ -89,5 +85,8 @@ spec:
     criteria:
       checks:
         - {name: errors, metric: loads.arrivals, statistic: FailureRate, max: 5%}
+        # Writes must fail without the database, or these faults have tested nothing.
+        - {name: pause-has-effect, metric: loads.arrivals.requests.store, statistic: FailureRate, during: {injection: pause-database}, min: 5%}
+        - {name: partition-has-effect, metric: loads.arrivals.requests.store, statistic: FailureRate, during: {injection: partition}, min: 5%}
         - {name: stored-documents, metric: steps.documents.outputs.stored, statistic: Min, min: 20}
         - {name: lost-documents, metric: steps.documents.outputs.lost, statistic: Max, max: 0}

@@ -111,10 +111,10 @@ spec:
     cleanup: [*reset]
 
     monitors:
-      - {name: pods, podHealth: {selector: {matchLabels: {app: chunker, track: stable}}, policy: FailCycle}}
-      - name: memory-bytes
+      - {name: pods, podHealth: {selector: &stable {matchLabels: {app: chunker, track: stable}}, policy: FailCycle}}
+      - name: resources
         interval: &interval "${params.scale == 'fast' ? '2s' : '15s'}"
-        promql: {url: "${params.prometheus}", query: 'process_resident_memory_bytes{job="chunker"}'}
+        podLeaks: {selector: *stable}
       - name: error-ratio
         interval: *interval
         promql:
@@ -143,8 +143,6 @@ spec:
           statistic: Mean
           min: "${int({'ramp': 20, 'stress': 100, 'soak-1h': 10, 'soak-8h': 10}[params.profile]) / int(params.scale == 'fast' ? 10 : 1)}"
         - {name: dropped-websockets, metric: loads.users.requests.websocket, statistic: FailureRate, max: 1%}
-        # In less than a minute, only a fast leak differs from the warm-up.
-        - {name: memory-leak, metric: monitors.memory-bytes, statistic: GrowthPerHour, max: "${params.scale == 'fast' ? '1Gi' : '20Mi'}"}
         - {name: service-errors, metric: monitors.error-ratio, statistic: Mean, max: 5%}
         - {name: service-latency, metric: monitors.p99-seconds, statistic: Mean, max: 2s}
         - {name: partition-skew, metric: monitors.skew, statistic: Max, max: 1.5}

@@ -1,5 +1,5 @@
 import pytest
-from chunker.strategies import SIZE, STRATEGIES, split
+from chunker.strategies import SIZE, STRATEGIES, preview, split
 
 DOCUMENTS = ["a", "x" * 1700, "# One\n\nCats sleep. Cats purr.\n\n## Two\n\n" + "Rivers flow downhill. " * 200]
 
@@ -21,3 +21,10 @@ def test_semantic_starts_chunk_at_new_topic():
         {"text": "Cats sleep. Cats purr. ", "words": 4},
         {"text": "Rivers flow.", "words": 2},
     ]
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_preview_has_first_chunks_and_counts_all(strategy):
+    text = "# Rivers\n\nA river flows. Clouds bring rain.\n" * 100
+    chunks = split(text, strategy)
+    assert preview(text, strategy) == {"count": len(chunks), "chunks": chunks[:5]}

@@ -15,7 +15,7 @@ use crate::{
         example::{LIMIT, text},
         web_service::{self, NAME as NAMESPACE},
     },
-    images::operator_image,
+    images::{operator_image, toxiproxy},
     kubectl::Kubectl,
     operator::{self, Operator},
     plugin::Plugin,
@@ -52,9 +52,12 @@ pub fn run(cluster: &Running) -> Result<()> {
     let (plugin, binary) = (Plugin::build(&all, &output)?, workspace::binary("soak-operator")?);
     eprintln!("building the images");
     web_service::load_core_images(cluster)?;
+    cluster.load_image(&toxiproxy::build()?)?;
     operator::install_crds(&all)?;
     let directory = workspace::root().join("examples").join(NAME).display().to_string();
-    for manifest in ["web-service/manifests/access", "web-service/manifests/storage", "search/templates"] {
+    for manifest in
+        ["web-service/manifests/access", "web-service/manifests/storage", "search/toxiproxy", "search/templates"]
+    {
         kubectl.apply(&workspace::read(&format!("examples/{manifest}.yaml"))?)?;
     }
     kubectl.apply(str::from_utf8(&plugin.run(&["rbac", &directory])?)?)?;

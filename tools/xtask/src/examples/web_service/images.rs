@@ -14,7 +14,6 @@ use crate::{
         image::{self, ImageSpec},
         load_images, operator_image, python,
         servers::{self, USER},
-        toxiproxy,
     },
     tools,
 };
@@ -35,9 +34,7 @@ pub fn load(cluster: &Running) -> Result<()> {
 /// Builds the images of the service, its storage and the operator, and loads them into a cluster.
 pub fn load_core(cluster: &Running) -> Result<()> {
     cluster.load_image(&servers::versitygw(NAME)?)?;
-    [operator_image::for_tests, toxiproxy::build, postgres, service]
-        .into_iter()
-        .try_for_each(|build| cluster.load_image(&build()?))
+    [operator_image::for_tests, postgres, service].into_iter().try_for_each(|build| cluster.load_image(&build()?))
 }
 
 /// Builds the image with Playwright and Chromium, and loads it into a cluster.

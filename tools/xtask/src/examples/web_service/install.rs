@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{NAME, Session, directory};
 use crate::{images::image, operator};
 
-const SERVERS: [&str; 6] = ["postgres", "toxiproxy", "object-store", "prometheus", "alertmanager", "jaeger"];
+const SERVERS: [&str; 5] = ["postgres", "object-store", "prometheus", "alertmanager", "jaeger"];
 
 pub fn install(session: &Session) -> Result<()> {
     let Session { cluster, kubectl, .. } = session;

@@ -155,12 +155,11 @@ impl Session {
         Run::follow(self, &name)
     }
 
-    /// Returns the number of injections, node helpers and toxics that still exist.
+    /// Returns the number of injections and node helpers that still exist.
     fn count_faults(&self) -> Result<usize> {
         let injections = self.kubectl.json(&["get", "failureinjections.soak.dev"])?;
         let helpers = self.cluster.with_namespace(HELPERS).json(&["get", "pods"])?;
-        let toxics = self.get("database:8474", "/proxies/postgres/toxics")?;
-        Ok([&injections["items"], &helpers["items"], &toxics].into_iter().flat_map(items).count())
+        Ok([&injections["items"], &helpers["items"]].into_iter().flat_map(items).count())
     }
 
     fn delete_run(&self, name: &str) -> Result<()> {

@@ -42,7 +42,7 @@ const SCENARIOS: &[Scenario] = &[
     healthy(PROFILES[1]),
     healthy(PROFILES[2]),
     Scenario { alongside: maintain, ..healthy("maintenance") },
-    defective("leak", "| memory-leak | Failed |"),
+    defective("leak", "| resources/leaks | Failed |"),
     defective("slow-strategy", "| slow-semantic | Failed |"),
     defective("errors", "| user-errors | Failed |"),
     defective("dropped-websockets", "| dropped-websockets | Failed |"),
@@ -125,7 +125,7 @@ fn journeys(_: &Session, run: &Run) -> Result<()> {
 }
 
 fn alerts(_: &Session, run: &Run) -> Result<()> {
-    let runbooks = crate::workspace::read("docs/examples/web-service-runbooks.md")?.to_lowercase();
+    let runbooks = crate::workspace::read("examples/web-service/runbooks.md")?.to_lowercase();
     for name in ALERT_STEPS {
         let (_, heading) = text(&run.step(name)["outputs"], "runbook").split_once('#').unwrap_or_default();
         ensure!(runbooks.contains(&format!("\n## {heading}\n")), "the alert of the step {name} has no runbook");
@@ -136,6 +136,7 @@ fn alerts(_: &Session, run: &Run) -> Result<()> {
 fn faults(_: &Session, run: &Run) -> Result<()> {
     for name in FAULT_STEPS {
         ensure!(run.step(name)["outputs"]["injectedAt"].is_string(), "the step {name} injected no fault");
+        ensure!(run.step(name)["outputs"]["loadRecoverySeconds"].is_number(), "the step {name} measured no recovery");
     }
     ensure!(run.report.contains("OOMKilled"), "the kernel killed no container");
     Ok(())
