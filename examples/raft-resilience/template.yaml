@@ -1,4 +1,4 @@
-# Each cycle injects a fault while clients write and read. Afterwards, no acknowledged write must be lost, and the history of the clients
+# Each cycle injects a fault while clients write and read. Afterwards, every acknowledged write must exist, and the history of the clients
 # must be linearizable. See docs/examples/raft-resilience.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
@@ -13,6 +13,7 @@ spec:
         cascade, remove-and-kill, delay-links, lose-packets, reset-connections, close-slowly, restart-members, add-member,
       ]
     - {name: faultTime, type: Duration, default: 8s, maximum: 2m, description: "Duration of random-fault, pause-leader and isolate-follower"}
+    - {name: loss, type: Integer, default: "10", minimum: "1", maximum: "100", description: Percentage of the packets that lose-packets drops}
     - {name: members, default: "3", enum: ["3", "5"], description: "Size of the cluster. split-into-minorities and cascade need 5, and add-member 3"}
     - {name: quorum, default: kept, enum: [kept, lost], description: "With kept, a re-election can take at most 10 s, and operations must succeed during the fault"}
     - {name: rate, type: Integer, default: "25", minimum: "1", description: Writes per second}
@@ -151,7 +152,7 @@ spec:
             when: params.fault == 'lose-packets'
             <<: *held
             inject:
-              template: {target: *leader, network: {ports: [2380], loss: 10%}, duration: 5m}
+              template: {target: *leader, network: {ports: [2380], loss: "${params.loss}%"}, duration: 5m}
           - name: reset-connections
             when: params.fault == 'reset-connections'
             <<: *held

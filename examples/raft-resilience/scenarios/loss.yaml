@@ -1,5 +1,4 @@
-# Resets 20 % of the leader's connections with other members and clients. A write without a response does not count as acknowledged,
-# but etcd may have executed it.
+# Drops 20 % of the packets from the other members to the leader. TCP repeats them, so some writes are slow, but none is lost.
 apiVersion: soak.dev/v1alpha1
 kind: SoakRun
 metadata:
@@ -9,7 +8,14 @@ spec:
   serviceAccountName: raft-soak
   templateRef: {name: raft}
   parameters:
-    - {name: fault, value: reset-connections}
+    - {name: fault, value: lose-packets}
+    - {name: loss, value: "20"}
   criteria:
     checks:
-      - {name: lost-responses, metric: steps.probe.outputs.writesUnknown, statistic: Min, min: 5}
+      - {name: lost-packets, metric: steps.lose-packets.outputs.packetsDropped, statistic: Min, min: 20}
+      - name: lost-share
+        metric: steps.lose-packets.outputs.packetsDropped
+        statistic: Ratio
+        per: steps.lose-packets.outputs.packets
+        min: "0.13"
+        max: "0.27"

@@ -30,6 +30,14 @@ spec:
               requests:
                 - {name: leader, method: POST, url: "http://${steps.members.outputs.leaderAddress}:2379/v3/kv/range", body: &key '{"key": "L2xhdGVuY3k="}', bodyContains: c29haw==}
                 - {name: follower, method: POST, url: "http://${steps.members.outputs.followerAddress}:2379/v3/kv/range", body: *key, bodyContains: c29haw==}
+        # A follower asks the leader first, which adds one round trip. Both get their reads at the same time, so a busy machine slows both.
+        - name: follower-keeps-up
+          assert:
+            conditions:
+              - expression: loads.reads.byName.follower.p50Seconds <= 2.0 * loads.reads.byName.leader.p50Seconds
+                message: The P50 of reads is ${loads.reads.byName.follower.p50Seconds} s for a follower, and ${loads.reads.byName.leader.p50Seconds} s for the leader
+              - expression: loads.reads.byName.follower.p99Seconds <= 4.0 * loads.reads.byName.leader.p99Seconds
+                message: The P99 of reads is ${loads.reads.byName.follower.p99Seconds} s for a follower, and ${loads.reads.byName.leader.p99Seconds} s for the leader
     - name: peak
       steps:
         # Each of 64 clients writes again as soon as it has a response.
@@ -51,7 +59,5 @@ spec:
       - {name: write-p99, metric: loads.writes.latency, statistic: P99, max: 500ms}
       - {name: read-p50, metric: loads.reads.requests.leader.latency, statistic: P50, max: 10ms}
       - {name: read-p99, metric: loads.reads.requests.leader.latency, statistic: P99, max: 100ms}
-      - {name: follower-read-p50, metric: loads.reads.requests.follower.latency, statistic: P50, max: 10ms}
-      - {name: follower-read-p99, metric: loads.reads.requests.follower.latency, statistic: P99, max: 100ms}
       - {name: failed-writes, metric: loads.writes, statistic: FailureRate, max: 0%}
       - {name: failed-reads, metric: loads.reads, statistic: FailureRate, max: 0%}
