@@ -26,7 +26,7 @@ async fn container_that_spins_at_its_limit_fails_run() {
     let monitor = |name: &str| json!({"name": name, "interval": "2s", "podLeaks": {"selector": {"matchLabels": {"leak": name}}, "profileCpu": true}});
     let steps = json!([
         {"name": "serve", "sleep": {"duration": "45s"}},
-        {"name": "pause", "sleep": {"duration": "10s", "pauseLoads": true}},
+        {"name": "pause", "sleep": {"duration": "20s", "pauseLoads": true}},
     ]);
     let spec = json!({
         "loads": [{"name": "shop", "rate": 100, "minShare": "10%", "http": {"requests": [request], "maxInFlight": 16}}],
@@ -37,7 +37,7 @@ async fn container_that_spins_at_its_limit_fails_run() {
     let _operator = operator(&namespace);
     namespace.create_run("spin", spec).await;
     let run = namespace.wait_until_finished("spin").await;
-    assert_eq!(phase(&run), RunPhase::Failed);
+    assert_eq!(phase(&run), RunPhase::Failed, "{}", check(&run, "spin/cpu"));
     for (name, start) in [
         ("spin/cpu", "pod spinner spins: after "),
         ("none/cpu", "without requests, pod none uses "),

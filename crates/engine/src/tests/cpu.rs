@@ -212,12 +212,18 @@ fn pause(limit: Option<f64>, behave: fn(i64) -> Pod) -> (CheckResult, i64) {
     (result(&status, "pods/cpu"), longest.get())
 }
 
+fn starved() -> Pod {
+    Pod { waiting: 0.95, ..using(0.02) }
+}
+
 #[test]
 fn container_that_stays_busy_without_requests_spins() {
-    let cases: [(Option<f64>, PodByAge, &str); 3] = [
+    let cases: [(Option<f64>, PodByAge, &str); 4] = [
         (None, |_| using(0.98), "pod shop-0 spins: after 60 s without requests, it still uses 98 % of a CPU core"),
         (Some(0.2), |_| using(0.2), "100 % of its CPU limit"),
         (None, |_| Pod { waiting: 0.7, ..using(0.3) }, "30 % of a CPU core"),
+        // The node starves the container for some seconds.
+        (Some(0.2), |age| if age % 30 < 5 { starved() } else { Pod { waiting: 0.8, ..using(0.2) } }, "spins"),
     ];
     for (limit, behave, expected) in cases {
         let check = pause(limit, behave).0.status;
@@ -227,11 +233,12 @@ fn container_that_stays_busy_without_requests_spins() {
 
 #[test]
 fn compiler_and_other_traffic_are_no_spin() {
-    let cases: [(PodByAge, &str, i64); 4] = [
+    let cases: [(PodByAge, &str, i64); 5] = [
         (|_| using(0.01), "uses 1 % of a CPU core", 20),
         (|age| using(if age < 40 { 1.5 } else { 0.02 }), "uses 2 %", 47),
         (|_| Pod { packets: 400.0, ..using(0.9) }, "has other traffic, so a spin was not tested", 20),
-        (|_| Pod { waiting: 0.95, ..using(0.02) }, "uses 2 %", 20),
+        (|_| starved(), "uses 2 %", 20),
+        (|age| if age < 35 { using(1.5) } else { starved() }, "without requests, pod shop-0 uses", 60),
     ];
     for (behave, expected, max_seconds) in cases {
         let (CheckResult { status, .. }, seconds) = pause(None, behave);

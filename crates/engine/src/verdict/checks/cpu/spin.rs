@@ -21,6 +21,10 @@ const BUSY_SHARE: f64 = 0.6;
 /// The same for a container that has work all the time, on a node that gives it less.
 const STARVED_SHARE: f64 = 0.15;
 const ALL_THE_TIME: f64 = 0.9;
+/// Share of a sample that a container can wait for a processor, if that sample alone is to show that it rests.
+const MAX_WAITING: f64 = 0.25;
+/// Time over which a container is judged that waits for longer. A busy node gives it nearly nothing in some seconds.
+const STARVED_WINDOW: TimeDelta = TimeDelta::seconds(20);
 /// Number of packets per second that probes and scrapes don't exceed.
 const MAX_PACKETS: f64 = 25.0;
 
@@ -55,7 +59,10 @@ pub(crate) fn prolongs_pause(plan: &Plan, status: &mut RunState, context: &mut C
 fn judge(container: &ContainerReadings, since: DateTime<Utc>, now: DateTime<Utc>) -> IdleCpu {
     let (limit, start) = (container.inspection.cpu_limit, container.readings.node_time(since + STOP_TIME));
     let samples = container.readings.cpu().filter(|sample| sample.from >= start);
-    let resting = samples.clone().rfind(|sample| !is_busy(sample, limit));
+    let conclusive = samples.clone().filter(|sample| sample.waited <= MAX_WAITING * sample.seconds).copied();
+    let window_start = container.readings.node_time(now - STARVED_WINDOW);
+    let window = CpuSample::sum(samples.clone().filter(|sample| sample.until > window_start));
+    let resting = conclusive.rev().chain(window).find(|sample| !is_busy(sample, limit));
     let (state, cores) = match (resting, CpuSample::sum(samples)) {
         (Some(sample), _) => (IdleState::Resting, sample.cores()),
         (None, Some(all)) if all.packets > MAX_PACKETS * all.seconds => (IdleState::HasTraffic, all.cores()),
