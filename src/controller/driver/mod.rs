@@ -114,6 +114,9 @@ pub(super) trait Reconciler: Send + Sync + 'static {
         false
     }
 
+    /// Drops data that this version of the object in the watch replaces. The next reconcile gets no older version.
+    fn record_watched(_cache: &Self::Cache, _watched: &ObjectMeta) {}
+
     /// Drops observations that may be outdated after an error.
     fn record_error(_cache: &Self::Cache) {}
 }
@@ -144,6 +147,10 @@ impl<C: Default> Caches<C> {
             return cache.clone();
         }
         caches.entry(uid.to_owned()).or_default().clone()
+    }
+
+    fn find(&self, uid: &str) -> Option<Arc<C>> {
+        self.0.lock().get(uid).cloned()
     }
 
     pub(super) fn remove(&self, uid: &str) {
@@ -288,7 +295,7 @@ impl<R: Reconciler> Driver<R> {
             let turn = tokio::select! {
                 biased;
                 turn = self.reconciler.acquire_turn(object) => turn?,
-                () = wait_until_deleted(&self.store, &**object) => return Ok(None),
+                () = self.follow_until_deleted(object) => return Ok(None),
             };
             requests.clear();
             let Some(latest) = self.store.get(&ObjectRef::from_obj(&**object)) else { return Ok(None) };
@@ -297,6 +304,16 @@ impl<R: Reconciler> Driver<R> {
             if (&earlier.meta().uid, earlier.meta().generation) == (&object.meta().uid, object.meta().generation) {
                 return Ok(Some(turn));
             }
+        }
+    }
+
+    /// Keeps the cache of a waiting object small, because thousands can wait for minutes.
+    async fn follow_until_deleted(&self, object: &Cached<R::Kind>) {
+        while let Some(watched) = find(&self.store, object) {
+            if let Some(cache) = self.reconciler.caches().find(watched.meta().uid.as_deref().unwrap_or_default()) {
+                R::record_watched(&cache, watched.meta());
+            }
+            tokio::time::sleep(DELETION_CHECK_INTERVAL).await;
         }
     }
 
@@ -339,10 +356,15 @@ impl<R: Reconciler> Driver<R> {
     }
 }
 
+/// Returns the latest version of an object, unless it was deleted or replaced.
+fn find<K: Watched>(store: &Store<Cached<K>>, object: &Cached<K>) -> Option<Arc<Cached<K>>> {
+    store.get(&ObjectRef::from_obj(object)).filter(|known| known.meta().uid == object.meta().uid)
+}
+
 async fn wait_until_deleted<K: Watched>(store: &Store<Cached<K>>, object: &Cached<K>) {
     loop {
         tokio::time::sleep(DELETION_CHECK_INTERVAL).await;
-        if store.get(&ObjectRef::from_obj(object)).is_none_or(|known| known.meta().uid != object.meta().uid) {
+        if find(store, object).is_none() {
             return;
         }
     }
@@ -540,6 +562,26 @@ mod tests {
         writer.apply_watcher_event(&Event::Delete(run(2)));
         let waiting = timeout(TIMEOUT / 2, driver.wait_for_turn(&mut object, &requests)).await;
         assert!(matches!(waiting, Ok(Ok(None))), "the reconcile keeps the deleted object");
+    }
+
+    #[tokio::test]
+    async fn waiting_run_keeps_its_last_write_only_until_watch_has_it() {
+        let endless = |_| std::future::ready(watch(Vec::new(), stream::empty()));
+        let controller = RunController::new(test_operator::start(endless).await.ctx, 1);
+        let run = |version: &str| -> CachedRun {
+            let metadata = json!({"name": "a", "namespace": "queued", "uid": "u", "resourceVersion": version});
+            serde_json::from_value(json!({"metadata": metadata, "spec": {"serviceAccountName": "soak"}})).unwrap()
+        };
+        let _only_turn = controller.acquire_turn(&run("1")).await.unwrap();
+        let cache = controller.caches().get("u");
+        cache.record_write(Arc::new(run("2").parse().unwrap()));
+        let (store, mut writer) = kube::runtime::reflector::store();
+        let driver = Driver { reconciler: Arc::new(controller), store };
+        for (watched, is_kept) in [("1", true), ("2", false)] {
+            writer.apply_watcher_event(&Event::Apply(run(watched)));
+            assert!(driver.wait_for_turn(&mut Arc::new(run("1")), &Requests::default()).now_or_never().is_none());
+            assert_eq!(cache.latest(run("1").meta()).is_some(), is_kept);
+        }
     }
 
     #[tokio::test]

@@ -101,6 +101,10 @@ impl Reconciler for RunController {
         stored.parse_or_salvage().map(|run| cache.record_conflict(run)).is_ok()
     }
 
+    fn record_watched(cache: &RunCache, watched: &ObjectMeta) {
+        cache.drop_parsed_run(watched);
+    }
+
     fn record_error(cache: &RunCache) {
         cache.record_error();
     }

@@ -10,9 +10,13 @@ use k8s_openapi::{
     apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition,
     apimachinery::pkg::apis::meta::v1::ObjectMeta,
 };
-use kube::{Api, Client};
+use kube::{
+    Api, Client,
+    api::{ApiResource, NotUsed, Object},
+};
 use lru::LruCache;
 use parking_lot::Mutex;
+use serde::Deserialize;
 
 use soak_limits::fair::FairSemaphore;
 
@@ -31,6 +35,18 @@ pub struct Definition {
     pub metadata: ObjectMeta,
     /// Versions that the API server serves.
     pub served: Vec<String>,
+}
+
+/// Spec of a CRD without its schemas, which take megabytes if they are parsed.
+#[derive(Clone, Debug, Deserialize)]
+struct Spec {
+    versions: Vec<Version>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Version {
+    name: String,
+    served: bool,
 }
 
 /// Cache of definitions.
@@ -53,14 +69,15 @@ impl DefinitionCache {
             Some((checked_at, known)) if checked_at.elapsed() < TTL => return Some(known),
             known => known.map(|(_, known)| known),
         };
-        let (api, checked_at) = (Api::<CustomResourceDefinition>::all(client.clone()), Instant::now());
+        let kind = ApiResource::erase::<CustomResourceDefinition>(&());
+        let (api, checked_at) = (Api::<Object<Spec, NotUsed>>::all_with(client.clone(), &kind), Instant::now());
         let metadata = api.get_metadata_opt(name).await.ok()??.metadata;
         let unchanged =
             known.filter(|it| (&it.metadata.uid, it.metadata.generation) == (&metadata.uid, metadata.generation));
         let definition = if let Some(known) = unchanged {
             Definition { metadata, ..known }
         } else {
-            let CustomResourceDefinition { metadata, spec, .. } = api.get_opt(name).await.ok()??;
+            let Object { metadata, spec, .. } = api.get_opt(name).await.ok()??;
             Definition {
                 metadata,
                 served: spec.versions.into_iter().filter(|it| it.served).map(|it| it.name).collect(),
