@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use super::{
     super::{describe::describe_place, judge::smallest_leak},
-    calm_time, min_calm_seconds, releases,
+    caches, calm_time, min_calm_seconds, releases,
 };
 use soak_api::{
     checkpoint::{Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
@@ -111,6 +111,8 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
     // After a fault of the network, a program opens new connections, which the next such fault closes again.
     let can_be_pool = residue.was_cleared && last.clients.is_none();
     let has_stayed = residue.kept_seconds >= calm_time(monitor).as_seconds_f64() && !can_be_pool;
+    let is_cache = caches::explain(residue, amount);
+    let is_judged = ledger.resource != Resource::Memory && !is_cache;
     let mut evidence = ResidueEvidence {
         step: residue.step.clone(),
         pod: ledger.pod.clone(),
@@ -121,13 +123,15 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
         per_client: last.clients.filter(|clients| *clients >= 1.0).map(|clients| amount / clients),
         times: residue.times,
         since: residue.since,
-        is_proven: is_fatal || ledger.resource != Resource::Memory && ordinary.is_some() && has_stayed,
+        is_proven: is_fatal || is_judged && ordinary.is_some() && has_stayed,
         message: String::new(),
     };
     let end = if is_fatal {
         ", until the pod ran out of memory"
     } else if ledger.resource == Resource::Memory {
         ", but allocators keep such memory for later, so it is not judged"
+    } else if is_cache {
+        ", but this cache has a limit, so it is not judged"
     } else if !evidence.is_proven && residue.was_cleared {
         ", but a later fault cleared it; to judge it, leave that fault out"
     } else if !evidence.is_proven {

@@ -4,6 +4,7 @@
 //! [`faults`] notes each fault that has ended, [`ledger`] divides the readings of each container among the faults and the calm time,
 //! [`releases`] follows each rise, and [`judge`] decides. This folder may use the readings of inspectors and the totals of loads.
 
+mod caches;
 mod faults;
 mod judge;
 mod ledger;

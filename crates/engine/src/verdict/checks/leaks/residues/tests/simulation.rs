@@ -24,6 +24,7 @@ const STALL: usize = 0;
 const RESET: usize = 1;
 const BURST: usize = 3;
 const ABORT: usize = 4;
+const UNKNOWN_PATHS: usize = 6;
 /// Resources with their smallest residues.
 const RESOURCES: [(Resource, f64); 3] =
     [(Resource::Sockets, 10.0), (Resource::Threads, 10.0), (Resource::Heap, 256.0 * KIB)];
@@ -362,4 +363,36 @@ fn state_does_not_grow_with_cycles() {
         serde_json::to_string(&soak.replay(&world).status.monitors()[0].residues).unwrap().len()
     };
     assert!(size(50) < size(5) * 21 / 20);
+}
+
+/// Returns a soak of Tomcat with the measured sizes of its caches. Each dose of unknown paths also keeps the classes in `leaked`.
+fn tomcat(leaked: &[(&str, f64)]) -> Soak {
+    let caches = [
+        ("org.apache.catalina.webresources.CachedResource", 52_000.0),
+        ("org.apache.catalina.webresources.EmptyResource", 12_000.0),
+        ("org.apache.tomcat.util.buf.StringCache$ByteEntry", 16_000.0),
+        ("java.lang.String", 210_000.0),
+    ];
+    let change = |&(class, amount): &(&str, f64)| SiteChange {
+        site: class.into(),
+        amount,
+        objects: Some(500.0),
+        is_generic: class.starts_with("java."),
+        peer: None,
+    };
+    let changes: Vec<SiteChange> = caches.iter().chain(leaked).map(change).collect();
+    let size = changes.iter().map(|it| it.amount).sum();
+    let mut soak = Program::new(4).keeps(&Resource::Heap, UNKNOWN_PATHS, |_| size).soak(1);
+    for reading in soak.pods.iter_mut().flatten().filter(|reading| !reading.changes.is_empty()) {
+        reading.changes.clone_from(&changes);
+    }
+    soak
+}
+
+#[test]
+fn caches_of_tomcat_fail_nothing_and_hide_no_residue() {
+    let judge = |leaked: &[(&str, f64)]| tomcat(leaked).judge(&searching());
+    expect(&judge(&[]), Outcome::Succeeded, &["unknown paths leave 500 objects", "this cache has a limit"]);
+    expect(&judge(&[("shop.Visit", 8_000.0)]), Outcome::Failed, &["500 objects", "shop.Visit"]);
+    expect(&judge(&[("java.net.URI", 256.0 * KIB)]), Outcome::Failed, &["unknown paths leave", "of heap"]);
 }
