@@ -2,7 +2,6 @@
 
 use std::{
     env, fs,
-    num::NonZeroUsize,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Instant,
@@ -14,7 +13,7 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{bugs, first_soak, leaks, manifests, real_faults, release},
+    examples::{batch, bugs, first_soak, leaks, manifests, real_faults, release},
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
@@ -80,9 +79,8 @@ pub struct Options {
     name: Option<String>,
     /// Pairs or variants in `bugs`, such as `psycopg-pool` or `psycopg-pool-fixed`, and runs in `release`, such as `go-slower`. Defaults to all.
     pairs: Vec<String>,
-    /// Number of soaks at the same time in `bugs`, `release` and `first-soak --faults`. With too many, the machine answers too slowly for healthy services.
-    #[arg(long, default_value = "3")]
-    at_once: NonZeroUsize,
+    #[command(flatten)]
+    soaks: batch::Settings,
     /// Faults of `init` in `first-soak`, such as `all`.
     #[arg(long, value_name = "LIST")]
     faults: Option<String>,
@@ -185,15 +183,15 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         }
         (FIDELITY, _) => return last_line(fidelity_command()?),
         (LOAD, _) => {
-            let mut command = load_command(&released_operator()?)?;
+            let mut command = load_command(&workspace::released_operator()?)?;
             command.arg("--compare-with").args([tools::path("vegeta")?, tools::oha()?, tools::debian("wrk")?]);
             return last_line(command);
         }
         (first_soak::NAME, Some(cluster)) => {
-            return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref(), options.at_once);
+            return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref(), options.soaks);
         }
-        (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.at_once),
-        (release::NAME, Some(cluster)) => return release::run(cluster, &options.pairs, options.at_once),
+        (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.soaks),
+        (release::NAME, Some(cluster)) => return release::run(cluster, &options.pairs, options.soaks),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),
         (long_run::NAME, Some(cluster)) => return long_run::run(cluster, options.cycles.unwrap_or(10_000)),
@@ -203,7 +201,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
     let mut command = Command::new(workspace::target().join("release/soak-bench"));
     command.arg(name);
     if let Some(cluster) = cluster.filter(|_| needs_cluster(name)) {
-        command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(released_operator()?);
+        command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(workspace::released_operator()?);
     }
     if name == "start" && !options.no_image {
         command.arg("--image").arg(operator_image::released()?);
@@ -225,10 +223,6 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
         command.args(["--cycles", &cycles.to_string()]);
     }
     last_line(command)
-}
-
-fn released_operator() -> Result<PathBuf> {
-    Ok(workspace::released_files()?.join("soak-operator"))
 }
 
 /// Compares the counts and percentiles of a worker for development with exact ones, and its verdicts with those of k6 and Locust.

@@ -66,6 +66,11 @@ pub fn released_files() -> Result<PathBuf> {
     Ok(directory)
 }
 
+/// Builds the static operator of the released image, and returns its path.
+pub fn released_operator() -> Result<PathBuf> {
+    Ok(released_files()?.join("soak-operator"))
+}
+
 /// Reads a file of the checkout.
 pub fn read(path: &str) -> Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("failed to read {path}"))

@@ -94,6 +94,11 @@ impl Running {
         self.layout.nodes().try_for_each(|node| node::load(node, &bin, tar))
     }
 
+    /// Gives the pods the CPU weight of eight processes. By default, they share that of one, and a busy control plane starves them.
+    pub fn prefer_pods(&self) -> Result<()> {
+        self.layout.nodes().try_for_each(|node| node::set_cpu_weight(node, 8))
+    }
+
     /// Starts a registry for images in the network namespace of each node. It ends with the cluster.
     pub fn start_registry(&self, program: &Path, arguments: &[String]) -> Result<()> {
         let path = search_path(&tools::links());

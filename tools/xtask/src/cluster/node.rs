@@ -142,6 +142,19 @@ fn build_pause() -> Result<PathBuf> {
     Ok(binary)
 }
 
+/// Gives all pods of a node together the CPU weight of a number of processes.
+pub fn set_cpu_weight(node: Node<'_>, processes: u32) -> Result<()> {
+    for controller in cgroups()? {
+        for (name, per_process) in [("cpu.shares", 1_024), ("cpu.weight", 100)] {
+            let file = controller.join(node.netns()).join(name);
+            if file.exists() {
+                fs::write(file, (processes * per_process).to_string())?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Returns the mounted cgroup hierarchies.
 pub fn cgroups() -> Result<Vec<PathBuf>> {
     let root = Path::new("/sys/fs/cgroup");

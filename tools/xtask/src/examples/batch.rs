@@ -23,6 +23,37 @@ use crate::{
 };
 
 const STAGGER: Duration = Duration::from_secs(45);
+/// The most expensive workloads need 0.6 cores with their load.
+const IDLE_CORES: f64 = 0.7;
+
+/// Options of the benchmarks with generated soaks.
+#[derive(Clone, Copy, clap::Args)]
+pub struct Settings {
+    /// Maximum number of soaks at the same time in `bugs`, `release` and `first-soak --faults`. The next one also waits for idle processors.
+    #[arg(long, default_value = "3")]
+    at_once: NonZeroUsize,
+    /// Use the operator of the released image in `bugs`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
+    #[arg(long)]
+    released: bool,
+}
+
+impl Settings {
+    pub(super) const fn pace(self) -> Pace {
+        Pace { at_once: self.at_once, stagger: STAGGER, idle_cores: IDLE_CORES }
+    }
+
+    fn operator(self) -> Result<PathBuf> {
+        if self.released { workspace::released_operator() } else { workspace::binary("soak-operator") }
+    }
+
+    /// Loads the image for helpers and workers, and starts the operator.
+    pub(super) fn start_operator(self, cluster: &Running, kubectl: &Kubectl, directory: &Path) -> Result<Operator> {
+        let image = if self.released { operator_image::released()? } else { operator_image::for_tests()? };
+        cluster.load_image(&image)?;
+        cluster.prefer_pods()?;
+        Operator::start_binary(&self.operator()?, kubectl, &directory.join("operator.log"), &[operator_image::option()])
+    }
+}
 
 /// One soak of a benchmark.
 pub trait Case: Sync {
@@ -41,6 +72,7 @@ pub trait Case: Sync {
 pub struct Batch<'a> {
     name: &'a str,
     cluster: &'a Running,
+    settings: Settings,
     kubectl: Kubectl,
     plugin: PathBuf,
     directory: PathBuf,
@@ -49,12 +81,13 @@ pub struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    pub fn new(name: &'a str, cluster: &'a Running) -> Result<Self> {
-        let (operator, plugin) = (workspace::binary("soak-operator")?, workspace::binary("kubectl-soak")?);
+    pub fn new(name: &'a str, cluster: &'a Running, settings: Settings) -> Result<Self> {
+        let (operator, plugin) = (settings.operator()?, workspace::binary("kubectl-soak")?);
         let digest = Sha256::new().chain_update(fs::read(operator)?).chain_update(fs::read(&plugin)?).finalize();
         Ok(Self {
             name,
             cluster,
+            settings,
             kubectl: Kubectl::new(&cluster.kubectl, &cluster.kubeconfig),
             plugin,
             directory: workspace::target().join(format!("bench-{name}")),
@@ -68,16 +101,14 @@ impl<'a> Batch<'a> {
     }
 
     /// Soaks some cases at a time. An error in one of them doesn't stop the others.
-    pub fn soak_all(&self, cases: &[impl Case], at_once: NonZeroUsize) -> Result<()> {
+    pub fn soak_all(&self, cases: &[impl Case]) -> Result<()> {
         if cases.is_empty() {
             return Ok(());
         }
         // All images come first, because a build would starve the pods of a soak.
         cases.iter().try_for_each(|case| case.prepare(self.cluster))?;
-        self.cluster.load_image(&operator_image::for_tests()?)?;
-        let log = self.directory.join("operator.log");
-        let operator = Operator::start(&self.kubectl, &log, &[operator_image::option()])?;
-        let results = Pace { at_once, stagger: STAGGER }.run(cases, |case| self.soak(case));
+        let operator = self.settings.start_operator(self.cluster, &self.kubectl, &self.directory)?;
+        let results = self.settings.pace().run(cases, |case| self.soak(case));
         operator.stop()?;
         eprintln!("  reports: {}", self.directory.join("NAME/report.html").display());
         results.into_iter().collect()

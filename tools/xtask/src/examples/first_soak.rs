@@ -1,23 +1,20 @@
 //! `cargo xtask bench first-soak`: gives the output of `kubectl soak init` to `apply` and `wait`, for healthy and defective workloads.
 
-use std::{num::NonZeroUsize, path::Path, time::Duration};
+use std::{num::NonZeroUsize, path::Path};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    examples::{generated_soak::Subject, leaks, pace::Pace, web_service},
-    images::{load_images, operator_image},
+    examples::{batch::Settings, generated_soak::Subject, leaks, pace::Pace, web_service},
+    images::load_images,
     kubectl::Kubectl,
-    operator::Operator,
     workspace,
 };
 
 /// Name of the benchmark.
 pub const NAME: &str = "first-soak";
-/// Time between the starts of two workloads. If several restarted together, the Services of a small machine would lag behind their pods.
-const STAGGER: Duration = Duration::from_secs(45);
 
 /// Workload in `examples/first-soak`, with the right result.
 struct Workload {
@@ -55,19 +52,20 @@ struct Trial {
 
 /// Soaks the workloads, or only those in a list with commas, and returns the figures. `faults` is the option of `init`. The manifests
 /// and reports remain in the target directory.
-pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>, at_once: NonZeroUsize) -> Result<Value> {
+pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>, settings: Settings) -> Result<Value> {
     let is_selected = |it: &&Workload| only.is_none_or(|names| names.split(',').any(|name| name == it.name));
     let workloads: Vec<&Workload> = WORKLOADS.iter().filter(is_selected).collect();
     ensure!(!workloads.is_empty(), "--manifest must be the name of a file in examples/first-soak, without .yaml");
     let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
     let (plugin, directory) = (workspace::binary("kubectl-soak")?, workspace::target().join("bench-first-soak"));
-    for build in [load_images::nginx, operator_image::for_tests, web_service::postgres_image] {
+    for build in [load_images::nginx, web_service::postgres_image] {
         cluster.load_image(&build()?)?;
     }
     leaks::images::load_all(cluster)?;
-    let operator = Operator::start(&kubectl, &directory.join("operator.log"), &[operator_image::option()])?;
+    let operator = settings.start_operator(cluster, &kubectl, &directory)?;
     // Without more faults, a soak is so short that the time between the starts is limit enough.
-    let pace = Pace { at_once: if faults.is_some() { at_once } else { NonZeroUsize::MAX }, stagger: STAGGER };
+    let unlimited = Pace { at_once: NonZeroUsize::MAX, idle_cores: 0.0, ..settings.pace() };
+    let pace = if faults.is_some() { settings.pace() } else { unlimited };
     let trials = pace.run(&workloads, |workload| soak(workload, faults, &kubectl, &plugin, &directory));
     operator.stop()?;
     let trials = trials.into_iter().collect::<Result<Vec<Trial>>>()?;

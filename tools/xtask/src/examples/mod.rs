@@ -1,6 +1,6 @@
 //! Commands that run the examples and check their results.
 
-mod batch;
+pub(crate) mod batch;
 pub(crate) mod bugs;
 pub(crate) mod ci_soak;
 pub(crate) mod etcd_restart;

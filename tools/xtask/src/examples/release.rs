@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeSet,
     fs,
-    num::NonZeroUsize,
     sync::{Mutex, PoisonError},
 };
 
@@ -174,7 +173,7 @@ impl Case for Release<'_> {
 }
 
 /// Tests all releases, or those whose names start with one of `names`, and returns the figures.
-pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result<Value> {
+pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Result<Value> {
     let same = (1..=REPETITIONS).flat_map(|number| Language::ALL.map(|language| (language, Change::Same(number))));
     let others = [Change::Leaks, Change::Unready, Change::Migrates].map(|change| (Language::Go, change));
     let all = Language::ALL.map(|language| (language, Change::Slower)).into_iter().chain(others).chain(same);
@@ -190,10 +189,10 @@ pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result
         );
     }
     releases.retain(|release| names.is_empty() || names.iter().any(|name| release.name().starts_with(name)));
-    let batch = Batch::new(NAME, cluster)?;
+    let batch = Batch::new(NAME, cluster, settings)?;
     let open: Vec<Release<'_>> =
         releases.iter().copied().filter(|release| batch.read_result(release).is_none()).collect();
-    batch.soak_all(&open, at_once)?;
+    batch.soak_all(&open)?;
     Ok(figures(&releases.into_iter().filter_map(|it| Some((it, batch.read_result(&it)?))).collect::<Vec<_>>()))
 }
 

@@ -5,7 +5,7 @@
 pub(super) mod images;
 mod pair;
 
-use std::{collections::BTreeSet, num::NonZeroUsize};
+use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -29,9 +29,9 @@ struct Soak<'a> {
     variant: Variant,
 }
 
-/// Soaks all pairs, or the pairs and variants with some names, and returns the figures. It skips each variant that has a result from
+/// Soaks all pairs, or the pairs and variants with some names in their order, and returns the figures. It skips each variant that has a result from
 /// the same programs.
-pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result<Value> {
+pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Result<Value> {
     let pairs = Pair::read_all()?;
     let soaks = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Soak { pair, variant }));
     let mut soaks: Vec<Soak<'_>> = soaks.collect();
@@ -40,11 +40,12 @@ pub fn run(cluster: &Running, names: &[String], at_once: NonZeroUsize) -> Result
         ensure!(soaks.iter().any(|it| it.has_name(name)), "pair {name} does not exist; must be one of {}", known());
     }
     soaks.retain(|soak| names.is_empty() || names.iter().any(|name| soak.has_name(name)));
-    let batch = Batch::new(NAME, cluster)?;
+    soaks.sort_by_key(|soak| names.iter().position(|name| soak.has_name(name)));
+    let batch = Batch::new(NAME, cluster, settings)?;
     let open = soaks.iter().copied().filter(|soak| batch.read_result(soak).is_none());
     let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| it.pair.name == SPINS);
-    batch.soak_all(&others, at_once)?;
-    batch.soak_all(&alone, at_once)?;
+    batch.soak_all(&others)?;
+    batch.soak_all(&alone)?;
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
 }
 
