@@ -34,6 +34,8 @@ struct Shop {
     world: World,
     readings: Readings,
     limit: Option<f64>,
+    /// Seconds between two samples.
+    interval: u8,
 }
 
 fn spec(phases: &Value, checks: &Value) -> Value {
@@ -46,20 +48,21 @@ fn spec(phases: &Value, checks: &Value) -> Value {
 
 impl Shop {
     fn new(spec: Value) -> Self {
-        Self { world: World::new(spec), readings: Readings::default(), limit: None }
+        Self { world: World::new(spec), readings: Readings::default(), limit: None, interval: 5 }
     }
 
     fn sample(&mut self, pod: Pod, image: &str) {
         let (now, until) = (self.world.now, self.world.now.timestamp_millis());
-        let (from, used) = (until - 5_000, 5.0 * pod.cores);
-        if now.timestamp() % 5 == 0 {
-            let (waited, packets) = (5.0 * pod.waiting, 5.0 * pod.packets);
-            self.readings.add_cpu(CpuSample { from, until, seconds: 5.0, used, waited, throttled: 0.0, packets });
+        let seconds = f64::from(self.interval);
+        let (from, used) = (until - 1_000 * i64::from(self.interval), seconds * pod.cores);
+        if now.timestamp() % i64::from(self.interval) == 0 {
+            let (waited, packets) = (seconds * pod.waiting, seconds * pod.packets);
+            self.readings.add_cpu(CpuSample { from, until, seconds, used, waited, throttled: 0.0, packets });
             let function = |name: &str, cores: f64| FunctionTime {
                 function: name.into(),
                 file: "shop.go".into(),
                 line: 40,
-                seconds: 5.0 * cores,
+                seconds: seconds * cores,
                 is_generic: false,
             };
             let others = ["render", "encode", "log"].map(|name| function(name, (pod.cores - pod.price) / 3.0));
@@ -244,5 +247,20 @@ fn compiler_and_other_traffic_are_no_spin() {
         let (CheckResult { status, .. }, seconds) = pause(None, behave);
         assert!(status.outcome == Outcome::Succeeded && status.message.contains(expected), "{status:?}");
         assert!(seconds <= max_seconds, "{expected}: {seconds}");
+    }
+}
+
+#[test]
+fn starved_container_with_rare_samples_is_judged_by_latest_one() {
+    let spinning = Pod { waiting: 0.7, ..using(0.3) };
+    for (pod, outcome) in [(starved(), Outcome::Succeeded), (spinning, Outcome::Failed)] {
+        // In one of these pauses, the latest sample is more than 20 s old at the end.
+        for duration in ["90s", "110s"] {
+            let step = json!({"name": "pause", "sleep": {"duration": duration, "pauseLoads": true}});
+            let phases = json!([{"name": "pause", "steps": [{"name": "serve", "sleep": {"duration": "10s"}}, step]}]);
+            let mut shop = Shop { interval: 45, ..Shop::new(spec(&phases, &json!([]))) };
+            let check = result(&shop.run(false, |_, _| pod), "pods/cpu").status;
+            assert_eq!(check.outcome, outcome, "{duration}: {}", check.message);
+        }
     }
 }

@@ -60,7 +60,8 @@ fn judge(container: &ContainerReadings, since: DateTime<Utc>, now: DateTime<Utc>
     let (limit, start) = (container.inspection.cpu_limit, container.readings.node_time(since + STOP_TIME));
     let samples = container.readings.cpu().filter(|sample| sample.from >= start);
     let conclusive = samples.clone().filter(|sample| sample.waited <= MAX_WAITING * sample.seconds).copied();
-    let window_start = container.readings.node_time(now - STARVED_WINDOW);
+    // With a long interval, the latest sample can be older than the window.
+    let window_start = samples.clone().next_back().map_or(start, |it| it.until - STARVED_WINDOW.num_milliseconds());
     let window = CpuSample::sum(samples.clone().filter(|sample| sample.until > window_start));
     let resting = conclusive.rev().chain(window).find(|sample| !is_busy(sample, limit));
     let (state, cores) = match (resting, CpuSample::sum(samples)) {
