@@ -7,8 +7,12 @@
 //! This folder may use [`watched`](super::watched) and the telemetry, but no controller.
 
 pub(crate) mod backoff;
+mod caches;
 mod deprecations;
+mod error;
 pub(crate) mod events;
+mod failures;
+mod invalid;
 pub(crate) mod machine;
 pub(crate) mod queue;
 pub(crate) mod wakeups;
@@ -16,9 +20,6 @@ pub(crate) mod watch;
 pub(crate) mod write;
 
 use std::{
-    any::Any,
-    collections::{HashMap, HashSet},
-    fmt::Display,
     panic::AssertUnwindSafe,
     sync::Arc,
     time::{Duration, Instant},
@@ -33,44 +34,28 @@ use kube::{
         watcher::{self, Event},
     },
 };
-use parking_lot::Mutex;
 use tracing::warn;
 
 use super::watched::content;
 use crate::{
     controller::watched::{Cached, Watched},
-    telemetry::{ErrorClass, Health, Metrics},
+    telemetry::{Health, Metrics},
 };
 use backoff::Backoff;
+use error::RECONCILE_TIMEOUT;
 use queue::{Action, Requests};
-use soak_api::{names::event, outages::Outages, text};
-use soak_limits::{
-    clock,
-    fair::{self, FairPermit},
-    memory::OutOfMemory,
-};
-use soak_net::cluster::{
-    connections::Clusters,
-    error::{Class, classify},
-};
-use soak_plan::{ObjectEvent, ObjectEventType};
-use soak_store::StoreError;
+use soak_limits::fair::{self, FairPermit};
+use soak_net::cluster::connections::Clusters;
 use watch::changed_objects;
 
-/// Maximum duration of a reconcile. After a timeout, the next reconcile continues as after a crash of the operator.
-const TIMEOUT: Duration = Duration::from_mins(2);
+pub(super) use caches::Caches;
+pub use error::ReconcileError;
+pub(super) use error::{api_error, is_conflict};
+pub(super) use failures::ReconcileFailures;
+pub(super) use invalid::{report_invalid, report_unreadable_status};
+
 /// Interval in which a slow reconcile checks whether its object still exists.
 const DELETION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// Minimum time for which the tasks of a deleted object can continue.
-const TASK_GRACE_PERIOD: Duration = Duration::from_secs(30);
-/// Maximum length of the error for an invalid object, in bytes.
-const MAX_ERROR: usize = 1_024;
-/// Time without a successful write after which the operator's view is outdated. A server whose storage is full still answers other requests.
-const MAX_WRITE_DELAY: Duration = Duration::from_secs(5);
-/// Maximum delay after a failed request. Only a retry shows that the API server accepts writes again.
-const MAX_REQUEST_BACKOFF: Duration = Duration::from_secs(4);
-/// Delays after conflicts.
-const CONFLICT_BACKOFF: Backoff = Backoff { first: Duration::from_millis(50), longest: Duration::from_secs(3) };
 
 /// State that all controllers share. Clones share it too.
 #[derive(Clone)]
@@ -129,110 +114,6 @@ pub(super) struct Turn {
     pub(super) _permits: Vec<FairPermit>,
 }
 
-/// Caches of all objects of a kind, by UID.
-#[derive(Debug)]
-pub(super) struct Caches<C>(pub(super) Mutex<HashMap<String, Arc<C>>>);
-
-impl<C> Default for Caches<C> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
-
-impl<C: Default> Caches<C> {
-    /// Returns the cache of an object. Creates it if it does not exist.
-    pub(super) fn get(&self, uid: &str) -> Arc<C> {
-        let mut caches = self.0.lock();
-        if let Some(cache) = caches.get(uid) {
-            return cache.clone();
-        }
-        caches.entry(uid.to_owned()).or_default().clone()
-    }
-
-    fn find(&self, uid: &str) -> Option<Arc<C>> {
-        self.0.lock().get(uid).cloned()
-    }
-
-    pub(super) fn remove(&self, uid: &str) {
-        self.0.lock().remove(uid);
-    }
-
-    /// Waits until a cache was removed, and then long enough for the last requests of its object, such as a notification.
-    pub(super) async fn wait_until_removed(&self, uid: &str, cache: &Arc<C>) {
-        while self.0.lock().get(uid).is_some_and(|known| Arc::ptr_eq(known, cache)) {
-            tokio::time::sleep(TASK_GRACE_PERIOD).await;
-        }
-        tokio::time::sleep(TASK_GRACE_PERIOD).await;
-    }
-}
-
-/// Consecutive errors and conflicts of the reconciles of one object.
-#[derive(Debug, Default)]
-pub(super) struct ReconcileFailures(Mutex<Counts>);
-
-#[derive(Debug, Default)]
-struct Counts {
-    errors: u32,
-    conflicts: u32,
-    /// End of the backoff after an error, and the version of the object when the backoff started.
-    backoff: Option<(Instant, Option<String>)>,
-    /// Time at which the operator started trying to write the status.
-    writing_since: Option<Instant>,
-    outages: Outages,
-}
-
-impl ReconcileFailures {
-    /// Ends the backoff, because a request succeeded or a server responds again.
-    pub(super) fn clear(&self) {
-        let outages = self.outages();
-        *self.0.lock() = Counts { outages, ..Counts::default() };
-    }
-
-    /// Returns whether a reconcile has failed since the last success.
-    pub(super) fn has_errors(&self) -> bool {
-        self.0.lock().errors > 0
-    }
-
-    /// Records an attempt to write the status. Call [`clear`](Self::clear) after its success.
-    pub(super) fn start_write(&self, at: Instant) {
-        self.0.lock().writing_since.get_or_insert(at);
-    }
-
-    /// Returns the periods in which the writes of the object failed.
-    pub(super) fn outages(&self) -> Outages {
-        let counts = self.0.lock();
-        let mut outages = counts.outages.clone();
-        if let Some(delay) = counts.writing_since.map(|since| since.elapsed()).filter(|it| *it >= MAX_WRITE_DELAY) {
-            let now = clock::now();
-            if counts.errors > 0 { outages.add(now - delay..now) } else { outages.add_slow_answer(now - delay..now) }
-        }
-        outages
-    }
-
-    fn record_error(&self, metadata: &ObjectMeta, backoff: Backoff) -> Duration {
-        let mut counts = self.0.lock();
-        counts.errors = counts.errors.saturating_add(1);
-        let pause = backoff::with_jitter(backoff.after(counts.errors));
-        counts.backoff = Some((Instant::now() + pause, metadata.resource_version.clone()));
-        pause
-    }
-
-    fn record_conflict(&self) -> Duration {
-        let mut counts = self.0.lock();
-        counts.conflicts = counts.conflicts.saturating_add(1);
-        backoff::with_jitter(CONFLICT_BACKOFF.after(counts.conflicts))
-    }
-
-    /// Returns the remaining backoff after an error. Only a change of the object ends the backoff early. Tasks don't,
-    /// because those of the failed reconcile request the next one within milliseconds.
-    fn remaining_backoff(&self, metadata: &ObjectMeta) -> Option<Duration> {
-        let counts = self.0.lock();
-        let (until, version) = counts.backoff.as_ref()?;
-        let rest = until.saturating_duration_since(Instant::now());
-        (!rest.is_zero() && *version == metadata.resource_version).then_some(rest)
-    }
-}
-
 struct Driver<R: Reconciler> {
     reconciler: Arc<R>,
     store: Store<Cached<R::Kind>>,
@@ -248,28 +129,10 @@ pub(super) async fn run<R: Reconciler>(
     shutdown: impl Future<Output = ()> + Send + Sync + 'static,
 ) {
     let (this, known) = (reconciler.clone(), store.clone());
-    let watched = watched.inspect_ok(move |event| remove_caches(this.caches(), event, &known));
+    let watched = watched.inspect_ok(move |event| caches::remove_deleted(this.caches(), event, &known));
     let driver = Arc::new(Driver { reconciler, store });
     let requested = stream::select(changed_objects(watched), wakeups);
     queue::run(requested, shutdown, |object, requests| driver.clone().handle(object, requests)).await;
-}
-
-/// Removes the caches of deleted objects. All controllers wait for this function, so its duration must not depend on the
-/// number of objects, except after a restart of the watch.
-fn remove_caches<K: Resource<DynamicType = ()> + Clone + 'static, C: Default>(
-    caches: &Caches<C>,
-    event: &Event<K>,
-    store: &Store<K>,
-) {
-    match event {
-        Event::Delete(deleted) => caches.remove(deleted.meta().uid.as_deref().unwrap_or_default()),
-        Event::InitDone => {
-            let objects = store.state();
-            let uids: HashSet<_> = objects.iter().filter_map(|object| object.meta().uid.as_deref()).collect();
-            caches.0.lock().retain(|uid, _| uids.contains(uid.as_str()));
-        }
-        Event::Init | Event::InitApply(_) | Event::Apply(_) => {}
-    }
 }
 
 impl<R: Reconciler> Driver<R> {
@@ -393,57 +256,6 @@ async fn reload_after_conflict<R: Reconciler>(
     Ok(Action::Requeue(cache.as_ref().record_conflict()))
 }
 
-/// Reason why a reconcile failed.
-#[derive(Debug, thiserror::Error)]
-pub enum ReconcileError {
-    /// Another client has changed the object. The next reconcile uses the new version.
-    #[error("the object was modified; reconciling again")]
-    Conflict,
-    /// The API server rejected a request or did not respond.
-    #[error("request to the API server failed: {0}")]
-    Api(#[source] kube::Error),
-    /// The resolved spec of the run could not be stored or read.
-    #[error(transparent)]
-    Store(StoreError),
-    /// The tasks of other runs in the namespace use its memory.
-    #[error(transparent)]
-    Memory(#[from] OutOfMemory),
-    /// A server responded too slowly. Other objects must not wait for it.
-    #[error("the reconcile took longer than {} s", TIMEOUT.as_secs())]
-    Timeout,
-    /// A bug in the operator. Other objects are still reconciled.
-    #[error("the reconcile panicked: {0}")]
-    Panic(String),
-}
-
-impl ReconcileError {
-    /// Returns the error for a caught panic.
-    fn from_panic(panic: &(dyn Any + Send)) -> Self {
-        let text = panic.downcast_ref::<String>().cloned();
-        let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        Self::Panic(text.unwrap_or_else(|| "without a message".into()))
-    }
-
-    /// Returns the delays after this error. Failed requests get short delays, because timeouts keep running and faults remain active.
-    fn backoff(&self, default: Backoff) -> Backoff {
-        match self {
-            Self::Api(error) if classify(error).class != Class::Invalid => {
-                Backoff { longest: MAX_REQUEST_BACKOFF, ..default }
-            }
-            _ => default,
-        }
-    }
-
-    /// Returns the class for the metrics.
-    const fn class(&self) -> ErrorClass {
-        match self {
-            Self::Conflict => ErrorClass::Conflict,
-            Self::Api(_) | Self::Store(_) | Self::Memory(_) | Self::Timeout => ErrorClass::Transient,
-            Self::Panic(_) => ErrorClass::Panic,
-        }
-    }
-}
-
 /// Runs a reconcile on behalf of a namespace with a time limit, and measures its duration. Returns an error if `future`
 /// panics or takes too long, so that other objects are still reconciled.
 async fn run_guarded(
@@ -454,49 +266,12 @@ async fn run_guarded(
     let future = fair::run_for_namespace(namespace, future);
     let began = Instant::now();
     ctx.health.tick();
-    let result = tokio::time::timeout(TIMEOUT, AssertUnwindSafe(future).catch_unwind()).await;
+    let result = tokio::time::timeout(RECONCILE_TIMEOUT, AssertUnwindSafe(future).catch_unwind()).await;
     ctx.metrics.observe_reconcile(began.elapsed());
     match result {
         Ok(result) => result.unwrap_or_else(|panic| Err(ReconcileError::from_panic(panic.as_ref()))),
         Err(_) => Err(ReconcileError::Timeout),
     }
-}
-
-/// Reports an object that is too large or doesn't match the schema. The operator ignores it until it changes, because
-/// no field is reliable, including the status.
-pub(super) fn report_invalid<K: Watched>(ctx: &ControllerContext, object: &Cached<K>, error: &dyn Display) -> Action {
-    ctx.metrics.record_reconcile_error(ErrorClass::Terminal);
-    if let Err(cause) = object.parse_status() {
-        report_unreadable_status(ctx, object, &cause.to_string());
-        return Action::AwaitChange;
-    }
-    let ObjectMeta { namespace, name, .. } = object.meta();
-    // The error can quote a long value.
-    let error = text::cut(&error.to_string(), MAX_ERROR);
-    warn!(namespace, kind = %K::kind(&()), name, error, "object is invalid and ignored until it changes");
-    let message = format!("Ignored until it changes: {error}");
-    let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::INVALID_SPEC.into(), message };
-    ctx.events.record(object.object_ref(&()), note);
-    Action::AwaitChange
-}
-
-/// Reports a status that the operator can't parse. The object can have an active fault, so administrators need a metric to alert on.
-pub(super) fn report_unreadable_status<K: Watched>(ctx: &ControllerContext, object: &Cached<K>, cause: &str) {
-    let ObjectMeta { namespace, name, .. } = object.meta();
-    let error = text::cut(cause, MAX_ERROR);
-    warn!(namespace, kind = %K::kind(&()), name, error, "failed to parse a status");
-    ctx.metrics.record_unreadable_status::<K>();
-    let message = format!("Failed to parse the status: {error}");
-    let note = ObjectEvent { type_: ObjectEventType::Warning, reason: event::STATUS_UNREADABLE.into(), message };
-    ctx.events.record(object.object_ref(&()), note);
-}
-
-pub(super) fn is_conflict(error: &kube::Error) -> bool {
-    matches!(error, kube::Error::Api(status) if status.code == 409)
-}
-
-pub(super) fn api_error(error: kube::Error) -> ReconcileError {
-    if is_conflict(&error) { ReconcileError::Conflict } else { ReconcileError::Api(error) }
 }
 
 /// Waits for the memory of a spec. A spec that is too large isn't parsed, but its text may be read.
@@ -519,32 +294,6 @@ mod tests {
         test_operator::{self, watch},
     };
 
-    #[test]
-    fn object_backs_off_after_error_until_change_or_success() {
-        let metadata = |version: &str| ObjectMeta { resource_version: Some(version.into()), ..ObjectMeta::default() };
-        let backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_mins(1) };
-        let (old, new, failures) = (metadata("12"), metadata("13"), ReconcileFailures::default());
-        assert_eq!(failures.remaining_backoff(&old), None);
-        let pause = failures.record_error(&old, backoff);
-        assert!(failures.remaining_backoff(&old).is_some_and(|rest| rest <= pause), "tasks don't end the backoff");
-        assert_eq!(failures.remaining_backoff(&new), None, "a change ends the backoff");
-        assert!(failures.record_error(&old, backoff) > pause.mul_f64(1.5), "the delay grows");
-        failures.clear();
-        assert_eq!(failures.remaining_backoff(&old), None);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn tasks_end_after_their_cache_is_removed() {
-        let caches = Caches::<()>::default();
-        let cache = caches.get("u");
-        let ends = || timeout(3 * TASK_GRACE_PERIOD, caches.wait_until_removed("u", &cache));
-        assert!(ends().await.is_err());
-        caches.remove("u");
-        // Another task can create a cache with the same UID.
-        caches.get("u");
-        assert!(ends().await.is_ok());
-    }
-
     #[tokio::test]
     async fn turn_belongs_to_latest_spec_of_existing_object() {
         let endless = |_| std::future::ready(watch(Vec::new(), stream::empty()));
@@ -560,7 +309,7 @@ mod tests {
         let _only_turn = driver.wait_for_turn(&mut object, &requests).await.unwrap().unwrap();
         assert_eq!(object.meta().generation, Some(2));
         writer.apply_watcher_event(&Event::Delete(run(2)));
-        let waiting = timeout(TIMEOUT / 2, driver.wait_for_turn(&mut object, &requests)).await;
+        let waiting = timeout(RECONCILE_TIMEOUT / 2, driver.wait_for_turn(&mut object, &requests)).await;
         assert!(matches!(waiting, Ok(Ok(None))), "the reconcile keeps the deleted object");
     }
 
@@ -607,32 +356,7 @@ mod tests {
         };
         let operator = tokio::spawn(test_operator::start(respond).await.run(std::future::pending()));
         let write = writes.recv().await.unwrap();
-        assert!(timeout(TIMEOUT / 2, write).await.is_ok(), "the reconcile still waits for its write");
+        assert!(timeout(RECONCILE_TIMEOUT / 2, write).await.is_ok(), "the reconcile still waits for its write");
         operator.abort();
-    }
-
-    #[test]
-    fn status_write_is_outage_only_if_it_fails_for_seconds() {
-        for (delay, has_failed) in [(Duration::ZERO, true), (MAX_WRITE_DELAY, false), (MAX_WRITE_DELAY, true)] {
-            let failures = ReconcileFailures::default();
-            failures.start_write(Instant::now().checked_sub(delay).unwrap());
-            if has_failed {
-                failures.record_error(&ObjectMeta::default(), CONFLICT_BACKOFF);
-            }
-            failures.start_write(Instant::now());
-            failures.clear();
-            let (outages, last_minute) = (failures.outages(), clock::now() - Duration::from_mins(1)..clock::now());
-            assert_eq!(outages.ended_at().is_some(), !delay.is_zero());
-            assert_eq!(outages.within(&last_minute).is_zero(), delay.is_zero() || !has_failed);
-        }
-    }
-
-    #[test]
-    fn failed_request_is_repeated_within_seconds_unless_it_is_invalid() {
-        for (code, is_soon) in [(500, true), (422, false)] {
-            let error = kube::Error::Api(Box::new(kube::core::Status { code, ..Default::default() }));
-            let delay = api_error(error).backoff(RunController::BACKOFF).after(20);
-            assert_eq!(delay <= Duration::from_secs(5), is_soon, "{code}");
-        }
     }
 }
