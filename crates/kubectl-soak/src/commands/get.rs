@@ -13,7 +13,7 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-use super::{DataFormat, wait};
+use super::{DataFormat, remaining, wait};
 use crate::{
     cluster::{self, Cluster},
     error::CliError,
@@ -23,7 +23,6 @@ use crate::{
         table::format_table,
         text::{age, elapsed},
     },
-    report::sentences::format,
 };
 use soak_api::{
     FailureInjection, Reason, RunState, SoakRun,
@@ -317,12 +316,7 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
         ),
         ("Success rate", status.success_rate.replace(" (", " (confidence interval ")),
         ("Duration", status.started_at.map(|started| elapsed(started, end)).unwrap_or_default()),
-        (
-            "Remaining",
-            remaining_seconds(run, status, now)
-                .map(|it| format!("about {}", format::duration(it.round())))
-                .unwrap_or_default(),
-        ),
+        ("Remaining", remaining::describe(&run.spec, status, now).unwrap_or_default()),
         (
             "Next cycle",
             status
@@ -337,27 +331,6 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
             last_failure.map(|cycle| format!("cycle {}: {}", cycle.number, cycle.reason)).unwrap_or_default(),
         ),
     ]
-}
-
-/// Estimates the time until the last cycle ends, from the mean duration of the recent cycles.
-fn remaining_seconds(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> Option<f64> {
-    if status.phase.is_final() || status.suspended_at.is_some() || status.termination.is_some() {
-        return None;
-    }
-    let by_time = run.spec.duration.zip(status.started_at);
-    let by_time = by_time.map(|(duration, started)| duration.as_std().as_secs_f64() - (now - started).as_seconds_f64());
-    let recent = &status.recent_cycles;
-    #[expect(clippy::cast_precision_loss, reason = "the status has at most ten cycles, each shorter than a year")]
-    let mean = recent.iter().map(|cycle| cycle.duration_milliseconds).sum::<i64>() as f64
-        / 1_000.0
-        / recent.len().max(1) as f64;
-    let pause = run.spec.cooldown.map_or(0.0, |pause| pause.as_std().as_secs_f64());
-    let by_cycles = run.spec.cycles.filter(|_| !recent.is_empty()).map(|cycles| {
-        let current = status.current_section.as_ref().filter(|section| section.section == SectionKind::Cycle);
-        let elapsed = current.map_or(0.0, |section| (now - section.started_at).as_seconds_f64().min(mean));
-        f64::from(cycles.saturating_sub(status.cycles.completed)) * (mean + pause) - elapsed
-    });
-    by_time.into_iter().chain(by_cycles).reduce(f64::min).map(|seconds| seconds.max(0.0))
 }
 
 /// Returns the current section with its phases. Only phases that have not succeeded have their steps.

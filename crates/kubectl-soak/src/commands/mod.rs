@@ -18,6 +18,7 @@ mod logs;
 mod migrate;
 mod rbac;
 mod records;
+mod remaining;
 mod reproduce;
 mod results;
 mod scheduled_runs;
