@@ -256,7 +256,10 @@ fn conclude_clean(
         (_, Some(residue)) => (Outcome::Succeeded, format!("{success}; {}", residue.message)),
         (Some(_), None) => {
             let faults = if judged == 1 { "1 fault leaves".into() } else { format!("{judged} faults leave") };
-            (Outcome::Succeeded, format!("{success}; {faults} nothing behind"))
+            match residues::describe_growing_class(measured.residues, measured.fields) {
+                Some(growth) => (Outcome::Succeeded, format!("{success}; {growth}; {faults} nothing else behind")),
+                None => (Outcome::Succeeded, format!("{success}; {faults} nothing behind")),
+            }
         }
         (None, None) => (Outcome::Succeeded, success),
     };

@@ -70,6 +70,21 @@ pub(in super::super) fn find<'a>(
     kept
 }
 
+/// Describes the class whose objects rise most with each fault, but only as ordinary requests explain. Such growth can hide a residue.
+pub(in super::super) fn describe_growing_class(residues: &Residues, monitor: &PodLeaksMonitor) -> Option<String> {
+    let all = residues.ledgers.iter().flat_map(|ledger| &ledger.residues);
+    let repeated = all.filter(|residue| find_amount(residue, 0.0, false).is_some());
+    let rates = repeated.filter_map(|it| Some((it.class.as_ref()?, it.calm.per_second(min_calm_seconds(monitor))?)));
+    let (class, per_second) = rates.max_by(|one, other| one.1.total_cmp(&other.1))?;
+    let per_minute = (60.0 * per_second).round();
+    if per_minute < 1.0 {
+        return None;
+    }
+    Some(format!(
+        "objects of the class {class} grow by {per_minute} per minute without faults too, which can be a cache that fills, so they are not judged"
+    ))
+}
+
 impl Found<'_> {
     fn has_same_readings(&self, other: &Self) -> bool {
         let (Some(one), Some(another)) = (self.residue.rises.last(), other.residue.rises.last()) else { return false };

@@ -396,3 +396,19 @@ fn caches_of_tomcat_fail_nothing_and_hide_no_residue() {
     expect(&judge(&[("shop.Visit", 8_000.0)]), Outcome::Failed, &["500 objects", "shop.Visit"]);
     expect(&judge(&[("java.net.URI", 256.0 * KIB)]), Outcome::Failed, &["unknown paths leave", "of heap"]);
 }
+
+#[test]
+fn class_that_ordinary_requests_grow_is_named_and_fails_only_if_fault_stands_out() {
+    const OBJECT_BYTES: f64 = 50.0;
+    let judge = |per_request: f64, per_dose: f64| {
+        let program = Program::new(4).leaks(Resource::Heap, per_request * OBJECT_BYTES);
+        let mut soak = program.keeps(&Resource::Heap, ABORT, |_| per_dose * OBJECT_BYTES).soak(1);
+        for change in soak.pods.iter_mut().flatten().flat_map(|reading| &mut reading.changes) {
+            change.objects = Some(change.amount / OBJECT_BYTES);
+        }
+        soak.judge(&searching())
+    };
+    expect(&judge(0.2, 0.0), Outcome::Succeeded, &["objects of the class shop.keep grow by 600 per minute"]);
+    expect(&judge(0.05, 150.0), Outcome::Failed, &["clients that abort leave", "objects", "shop.keep"]);
+    expect(&judge(0.0, 0.0), Outcome::Succeeded, &["7 faults leave nothing behind"]);
+}
