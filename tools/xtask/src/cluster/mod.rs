@@ -65,6 +65,18 @@ pub struct Running {
     layout: Layout,
 }
 
+/// Higher CPU weight of the pods of a cluster. Dropping it restores the default, because later benchmarks use the same cluster.
+#[must_use]
+pub struct PodPreference<'a>(&'a Running);
+
+impl Drop for PodPreference<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = self.0.set_pod_weight(1) {
+            eprintln!("failed to restore the CPU weight of the pods: {error:#}");
+        }
+    }
+}
+
 impl Running {
     /// Returns the directory for volumes of pods. It is deleted with the cluster.
     pub fn volumes(&self) -> PathBuf {
@@ -94,9 +106,16 @@ impl Running {
         self.layout.nodes().try_for_each(|node| node::load(node, &bin, tar))
     }
 
-    /// Gives the pods the CPU weight of eight processes. By default, they share that of one, and a busy control plane starves them.
-    pub fn prefer_pods(&self) -> Result<()> {
-        self.layout.nodes().try_for_each(|node| node::set_cpu_weight(node, 8))
+    /// Gives the pods the CPU weight of eight processes until the result is dropped. By default, they share that of one, and a busy control
+    /// plane starves them.
+    pub fn prefer_pods(&self) -> Result<PodPreference<'_>> {
+        let preference = PodPreference(self);
+        self.set_pod_weight(8)?;
+        Ok(preference)
+    }
+
+    fn set_pod_weight(&self, processes: u32) -> Result<()> {
+        self.layout.nodes().try_for_each(|node| node::set_cpu_weight(node, processes))
     }
 
     /// Starts a registry for images in the network namespace of each node. It ends with the cluster.

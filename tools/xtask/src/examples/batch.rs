@@ -23,8 +23,8 @@ use crate::{
 };
 
 const STAGGER: Duration = Duration::from_secs(45);
-/// The most expensive workloads need 0.6 cores with their load.
-const IDLE_CORES: f64 = 0.7;
+/// The most expensive workloads need 0.8 cores with their load, and the containers of faults need more later.
+const IDLE_CORES: f64 = 1.1;
 
 /// Options of the benchmarks with generated soaks.
 #[derive(Clone, Copy, clap::Args)]
@@ -50,7 +50,6 @@ impl Settings {
     pub(super) fn start_operator(self, cluster: &Running, kubectl: &Kubectl, directory: &Path) -> Result<Operator> {
         let image = if self.released { operator_image::released()? } else { operator_image::for_tests()? };
         cluster.load_image(&image)?;
-        cluster.prefer_pods()?;
         Operator::start_binary(&self.operator()?, kubectl, &directory.join("operator.log"), &[operator_image::option()])
     }
 }
@@ -108,6 +107,7 @@ impl<'a> Batch<'a> {
         // All images come first, because a build would starve the pods of a soak.
         cases.iter().try_for_each(|case| case.prepare(self.cluster))?;
         let operator = self.settings.start_operator(self.cluster, &self.kubectl, &self.directory)?;
+        let _preference = self.cluster.prefer_pods()?;
         let results = self.settings.pace().run(cases, |case| self.soak(case));
         operator.stop()?;
         eprintln!("  reports: {}", self.directory.join("NAME/report.html").display());

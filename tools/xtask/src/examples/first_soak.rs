@@ -63,6 +63,7 @@ pub fn run(cluster: &Running, only: Option<&str>, faults: Option<&str>, settings
     }
     leaks::images::load_all(cluster)?;
     let operator = settings.start_operator(cluster, &kubectl, &directory)?;
+    let _preference = cluster.prefer_pods()?;
     // Without more faults, a soak is so short that the time between the starts is limit enough.
     let unlimited = Pace { at_once: NonZeroUsize::MAX, idle_cores: 0.0, ..settings.pace() };
     let pace = if faults.is_some() { settings.pace() } else { unlimited };

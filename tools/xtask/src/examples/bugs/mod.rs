@@ -19,8 +19,8 @@ use pair::{Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
-/// Pair whose broken variant takes a whole core, so that it runs alone.
-const SPINS: &str = "coredis-spin";
+/// Pairs that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
+const ALONE: [&str; 2] = ["coredis-spin", "spring-security-cancel"];
 
 /// One variant of a pair.
 #[derive(Clone, Copy)]
@@ -43,9 +43,9 @@ pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Re
     soaks.sort_by_key(|soak| names.iter().position(|name| soak.has_name(name)));
     let batch = Batch::new(NAME, cluster, settings)?;
     let open = soaks.iter().copied().filter(|soak| batch.read_result(soak).is_none());
-    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| it.pair.name == SPINS);
+    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| ALONE.contains(&it.pair.name.as_str()));
     batch.soak_all(&others)?;
-    batch.soak_all(&alone)?;
+    alone.chunks(1).try_for_each(|soak| batch.soak_all(soak))?;
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
 }
 
