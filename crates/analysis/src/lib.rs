@@ -38,7 +38,9 @@ pub use comparison::{Change, Comparison, Thresholds, compare};
 pub use dependence::{Association, Failures, associations, fisher_exact};
 pub use drift::{Direction, Drift, drifts, subject_drifts};
 pub use estimate::Estimate;
-pub use growth::{AFTER_WARM_UP, Course, Goal, Growth, Revision, Trend, growth, late_rise, trend};
+pub use growth::{
+    AFTER_WARM_UP, Course, Goal, Growth, Revision, Trend, growth, is_sparse, late_rise, steep_trend, trend,
+};
 pub use measurement::{Measurement, Range, Samples};
 pub use rise::Excuse;
 pub use sample::{QuantileInterval, Spread, percentile, quantile_interval, quantile_shares, spread};

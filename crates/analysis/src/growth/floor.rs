@@ -6,9 +6,9 @@ use super::MILLISECONDS_PER_HOUR;
 use crate::Bucket;
 
 /// Number of parts whose floors must rise one after the other.
-const PARTS: usize = 4;
+pub(super) const PARTS: usize = 4;
 /// Share of the mean slope that a steady floor has between any two parts.
-const SLOWEST: f64 = 0.4;
+pub(super) const SLOWEST: f64 = 0.4;
 /// Share of the distance between floor and ceiling by which both can vary in a series that repeats itself.
 const VARIATION: f64 = 0.05;
 

@@ -15,7 +15,7 @@ use crate::{
 };
 use floor::{Floor, last_share, repeats_itself};
 
-pub use trend::{Course, Trend, late_rise, trend};
+pub use trend::{Course, Trend, is_sparse, late_rise, steep_trend, trend};
 
 const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
 /// Share of its limit from which a resource counts as used up.

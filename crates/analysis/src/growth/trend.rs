@@ -4,7 +4,7 @@
 
 use super::{
     AFTER_WARM_UP, FULL, Goal, MILLISECONDS_PER_HOUR,
-    floor::{Floor, last_share},
+    floor::{Floor, PARTS, SLOWEST, last_share},
     growth_of,
 };
 use crate::{Bucket, Range, Series, Verdict, drift::MIN_VALUES};
@@ -19,6 +19,10 @@ const KEPT: f64 = 0.33;
 const MIN_HOURS: f64 = 30.0 / 3_600.0;
 /// Factor by which a series must be longer to tell whether an uneven rise has ended.
 const LONGER: f64 = 3.0;
+/// Least that a sparse series needs to show a leak: time intervals, hours, and the multiple of the amount by which it rises.
+const STEEP_INTERVALS: usize = 5;
+const STEEP_HOURS: f64 = 2.0 / 60.0;
+const STEEP_FACTOR: f64 = 16.0;
 const GOAL: Goal = Goal { range: Range { min: f64::NEG_INFINITY, max: 0.0 }, confidence: 0.95, needs_proof: false };
 
 /// Course of a resource.
@@ -101,6 +105,34 @@ pub fn trend(series: &Series, amount: f64, limit: Option<f64>) -> Trend {
         (true, _, true) | (false, Verdict::Failed | Verdict::Inconclusive, true) => Course::Unclear(hours * LONGER),
         _ => Course::Level,
     })
+}
+
+/// Returns whether a series has too few samples for [`trend`] to find a steady rise.
+pub fn is_sparse(series: &Series) -> bool {
+    count(series.buckets()) < MIN_VALUES || last_share(series.buckets(), AFTER_WARM_UP).len() < PARTS
+}
+
+/// Returns the trend of a sparse series that rises by far more than `amount`, and at a similar pace from each sample to the next.
+pub fn steep_trend(series: &Series, amount: f64) -> Option<Trend> {
+    let all = series.buckets();
+    if !is_sparse(series) || all.len() < STEEP_INTERVALS {
+        return None;
+    }
+    let hours = |from: &Bucket, to: &Bucket| {
+        to.index.abs_diff(from.index) as f64 * series.width() as f64 / MILLISECONDS_PER_HOUR
+    };
+    let slope = |from: &Bucket, to: &Bucket| f64::from(to.min - from.min) / hours(from, to);
+    let (first, last) = (all.first()?, all.last()?);
+    let whole = Trend {
+        course: Course::Steady,
+        per_hour: slope(first, last),
+        rise: f64::from(last.min - first.min),
+        level: level(all),
+        hours: hours(first, last),
+    };
+    let is_large = whole.rise >= STEEP_FACTOR * amount.max(whole.level / 100.0);
+    let keeps_pace = all.windows(2).all(|pair| slope(&pair[0], &pair[1]) >= SLOWEST * whole.per_hour);
+    (whole.hours >= STEEP_HOURS && is_large && keeps_pace).then_some(whole)
 }
 
 fn count(buckets: &[Bucket]) -> usize {

@@ -1,7 +1,7 @@
 //! Decides which resources of which containers leak.
 
 use super::residues::find_ledger;
-use soak_analysis::{Course, Trend, late_rise, trend};
+use soak_analysis::{Course, Trend, is_sparse, late_rise, steep_trend, trend};
 use soak_api::{
     checkpoint::{Gap, GapCause, Inspection, Residues, Resource, ResourceSeries, Runtime, Site},
     spec::monitor::PodLeaksMonitor,
@@ -180,7 +180,11 @@ fn judge_series<'a>(
     monitor: &PodLeaksMonitor,
 ) -> Option<Finding<'a>> {
     let amount = amount(inspection, &series.resource);
-    let total = trend(&series.total.series, amount, series.limit);
+    let mut total = trend(&series.total.series, amount, series.limit);
+    // Collections get longer and rarer as a heap grows, so the fastest leaks have the fewest samples.
+    if series.resource == Resource::Heap && total.course != Course::AtLimit {
+        total = steep_trend(&series.total.series, amount).unwrap_or(total);
+    }
     let finding =
         |judgment, trend| Finding { inspection, series, judgment, trend, site: find_site(inspection, series, &trend) };
     let judgment = match total.course {
@@ -284,7 +288,7 @@ pub(super) fn hours(inspection: &Inspection) -> f64 {
 
 /// Returns the site that has grown most. A site of the program explains more than the arrays that it keeps, although it is smaller.
 fn find_site<'a>(inspection: &Inspection, series: &'a ResourceSeries, total: &Trend) -> Option<&'a Site> {
-    let is_running = matches!(total.course, Course::Steady | Course::Unclear(_));
+    let is_running = matches!(total.course, Course::Steady | Course::Unclear(_)) && !is_sparse(&series.total.series);
     let growth =
         |site: &Site| if is_running { late_rise(&site.track.series) } else { site.track.last - site.track.first };
     let all = if is_running { total.rise } else { series.total.last - series.total.first };

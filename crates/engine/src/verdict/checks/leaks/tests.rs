@@ -205,3 +205,46 @@ fn leak_of_deleted_pod_stays_in_status() {
     }
     assert_eq!(stored.inspections.iter().map(|inspection| &*inspection.pod).collect::<Vec<_>>(), ["leaking", "49"]);
 }
+
+/// Returns a pod of Node.js whose heap was collected at some seconds. `heap` returns the MiB at a second.
+fn rarely_collected(seconds: &[u32], heap: fn(f64) -> f64) -> [Inspection; 1] {
+    let track = |share: f64| {
+        let mut track = Track::new(5_000);
+        for &at in seconds {
+            track.record(i64::from(at) * 1_000, share * heap(at.into()) * MIB);
+        }
+        track
+    };
+    let sites =
+        vec![site("append (headers.js:205)", false, track(0.05)), site("fetch (index.js:1)", false, track(0.2))];
+    let heap = ResourceSeries { sites, ..series(Resource::Heap, track(1.0)) };
+    [inspection("a", Runtime::Node, vec![heap, memory(5, 0.0, None)])]
+}
+
+/// Times of the collections in a real service that leaks 16 KiB in each request.
+const RARE_COLLECTIONS: [u32; 8] = [0, 10, 25, 45, 70, 120, 205, 285];
+
+#[test]
+fn heap_that_grows_too_fast_for_ten_collections_leaks() {
+    let eleven = [0, 5, 10, 15, 25, 35, 55, 80, 120, 190, 290];
+    for seconds in [&RARE_COLLECTIONS[..6], &RARE_COLLECTIONS[..], &eleven[..]] {
+        let pod = rarely_collected(seconds, |at| 16.0 + 0.78 * at);
+        expect(&pod, Outcome::Failed, "pod a leaks 2.74 GiB of heap per hour");
+        expect(&pod, Outcome::Failed, "in fetch (index.js:1)");
+    }
+}
+
+#[test]
+fn few_collections_of_warm_up_or_slow_growth_prove_no_leak() {
+    let pods = [
+        rarely_collected(&RARE_COLLECTIONS, |at| 16.0 + 0.78 * at.min(205.0)),
+        rarely_collected(&RARE_COLLECTIONS, |at| 240.0 - 224.0 * (-at / 90.0).exp()),
+        rarely_collected(&RARE_COLLECTIONS, |at| if at < 100.0 { 16.0 } else { 240.0 }),
+        rarely_collected(&RARE_COLLECTIONS, |at| 16.0 + 0.1 * at),
+        // A new pod loads its data.
+        rarely_collected(&[0, 10, 20, 30, 40, 50], |at| 16.0 + 4.0 * at),
+    ];
+    for pod in pods {
+        expect(&pod, Outcome::Inconclusive, "no pod has enough samples of its heap");
+    }
+}
