@@ -478,6 +478,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn help_has_no_text_that_clap_turns_into_line_break() {
+        for command in Arguments::command().get_subcommands() {
+            for help in command.get_arguments().filter_map(clap::Arg::get_help) {
+                assert!(!help.to_string().contains("{n}"), "{}: {help}", command.get_name());
+            }
+        }
+    }
+
+    #[test]
     fn command_line_definition_is_valid() {
         Arguments::command().debug_assert();
         let parsed =

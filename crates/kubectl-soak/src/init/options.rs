@@ -33,8 +33,8 @@ pub struct Shape {
     /// Name or number of the port that gets the load. Defaults to the one for clients.
     #[arg(long)]
     pub port: Option<String>,
-    /// Path that the load gets with HTTP. Can be repeated. Each request replaces `{n}` with a new number, and `{uuid}` with a random UUID.
-    /// Defaults to the path of a probe of the port.
+    /// Path that the load gets with HTTP. Can be repeated. Each request replaces `{uuid}` with a random UUID, and `n` in braces with a new
+    /// number. Defaults to the path of a probe of the port.
     #[arg(long, conflicts_with = "script")]
     pub path: Vec<String>,
     /// Description of the API whose operations the load sends: a file, or a path of the service such as /openapi.json. It can have the
