@@ -99,6 +99,11 @@ impl<'a> Batch<'a> {
         serde_json::from_slice(&fs::read(self.directory.join(case.name()).join(&self.result_file)).ok()?).ok()
     }
 
+    /// Returns whether the same programs have reached a verdict. An aborted or inconclusive run is repeated.
+    pub fn is_done(&self, case: &impl Case) -> bool {
+        self.read_result(case).is_some_and(|outcome| outcome.has_succeeded() || outcome.has_failed())
+    }
+
     /// Soaks some cases at a time. An error in one of them doesn't stop the others.
     pub fn soak_all(&self, cases: &[impl Case]) -> Result<()> {
         if cases.is_empty() {

@@ -190,8 +190,7 @@ pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Re
     }
     releases.retain(|release| names.is_empty() || names.iter().any(|name| release.name().starts_with(name)));
     let batch = Batch::new(NAME, cluster, settings)?;
-    let open: Vec<Release<'_>> =
-        releases.iter().copied().filter(|release| batch.read_result(release).is_none()).collect();
+    let open: Vec<Release<'_>> = releases.iter().copied().filter(|release| !batch.is_done(release)).collect();
     batch.soak_all(&open)?;
     Ok(figures(&releases.into_iter().filter_map(|it| Some((it, batch.read_result(&it)?))).collect::<Vec<_>>()))
 }

@@ -42,7 +42,7 @@ pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Re
     soaks.retain(|soak| names.is_empty() || names.iter().any(|name| soak.has_name(name)));
     soaks.sort_by_key(|soak| names.iter().position(|name| soak.has_name(name)));
     let batch = Batch::new(NAME, cluster, settings)?;
-    let open = soaks.iter().copied().filter(|soak| batch.read_result(soak).is_none());
+    let open = soaks.iter().copied().filter(|soak| !batch.is_done(soak));
     let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| ALONE.contains(&it.pair.name.as_str()));
     batch.soak_all(&others)?;
     alone.chunks(1).try_for_each(|soak| batch.soak_all(soak))?;
