@@ -62,7 +62,7 @@ pub fn late_rise(series: &Series) -> f64 {
 pub fn trend(series: &Series, amount: f64, limit: Option<f64>) -> Trend {
     let (all, width) = (series.buckets(), series.width());
     let hours_of = |buckets: &[Bucket]| match buckets {
-        [first, .., last] => last.index.abs_diff(first.index) as f64 * width as f64 / MILLISECONDS_PER_HOUR,
+        [first, .., last] => hours_between(first, last, width),
         _ => 0.0,
     };
     let (hours, level, rise) = (hours_of(all), level(all), late_rise(series));
@@ -118,9 +118,7 @@ pub fn steep_trend(series: &Series, amount: f64) -> Option<Trend> {
     if !is_sparse(series) || all.len() < STEEP_INTERVALS {
         return None;
     }
-    let hours = |from: &Bucket, to: &Bucket| {
-        to.index.abs_diff(from.index) as f64 * series.width() as f64 / MILLISECONDS_PER_HOUR
-    };
+    let hours = |from: &Bucket, to: &Bucket| hours_between(from, to, series.width());
     let slope = |from: &Bucket, to: &Bucket| f64::from(to.min - from.min) / hours(from, to);
     let (first, last) = (all.first()?, all.last()?);
     let whole = Trend {
@@ -133,6 +131,10 @@ pub fn steep_trend(series: &Series, amount: f64) -> Option<Trend> {
     let is_large = whole.rise >= STEEP_FACTOR * amount.max(whole.level / 100.0);
     let keeps_pace = all.windows(2).all(|pair| slope(&pair[0], &pair[1]) >= SLOWEST * whole.per_hour);
     (whole.hours >= STEEP_HOURS && is_large && keeps_pace).then_some(whole)
+}
+
+fn hours_between(from: &Bucket, to: &Bucket, width: u64) -> f64 {
+    to.index.abs_diff(from.index) as f64 * width as f64 / MILLISECONDS_PER_HOUR
 }
 
 fn count(buckets: &[Bucket]) -> usize {

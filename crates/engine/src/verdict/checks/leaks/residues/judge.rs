@@ -70,7 +70,7 @@ pub(in super::super) fn find<'a>(
     kept
 }
 
-/// Describes the class whose objects rise most with each fault, but only as ordinary requests explain. Such growth can hide a residue.
+/// Describes the class that grows fastest without faults, among those that also rise with each fault. Its growth can hide a residue.
 pub(in super::super) fn describe_growing_class(residues: &Residues, monitor: &PodLeaksMonitor) -> Option<String> {
     let all = residues.ledgers.iter().flat_map(|ledger| &ledger.residues);
     let repeated = all.filter(|residue| find_amount(residue, 0.0, false).is_some());
