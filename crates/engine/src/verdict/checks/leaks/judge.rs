@@ -19,6 +19,8 @@ const MIN_COLLECTIONS: u32 = 12;
 const MIN_CLASS_GROWTH: f64 = 1_024.0;
 /// Number of connections or threads that the pools of a program can gain with faults.
 const MAX_POOLS: f64 = 400.0;
+/// Share of its limit from which a resource is used up. The last sample before a kill is some seconds old.
+const USED_UP: f64 = 0.9;
 /// Shortest calm time that shows whether a resource grows without faults, in seconds.
 const MIN_CALM_SECONDS: f64 = 30.0;
 
@@ -80,6 +82,13 @@ impl Finding<'_> {
     pub(super) fn hours_to_limit(&self) -> Option<f64> {
         let hours = (self.series.limit? - self.series.total.last).max(0.0) / self.trend.per_hour;
         (hours.is_finite() && self.trend.per_hour > 0.0).then_some(hours)
+    }
+
+    /// Returns whether the resource was used up and has dropped since, as when the kernel kills one process of a container.
+    fn has_dropped_from_limit(&self) -> bool {
+        let Some(limit) = self.series.limit else { return false };
+        let is_used_up = |value: f64| value >= USED_UP * limit;
+        self.series.total.series.buckets().iter().any(|it| is_used_up(it.max.into())) && !is_used_up(self.trend.level)
     }
 
     /// Returns whether the resource has grown during faults, but much less between and after them.
@@ -152,7 +161,8 @@ pub(super) fn judge<'a>(
     findings
 }
 
-/// Returns the leak that a container had before the first fault, if it has continued. Faults can make its course uneven, or clear it.
+/// Returns the leak that a container had before the first fault, if it has continued. Faults can make its course uneven, and they or
+/// the kill of a process can clear it.
 pub(super) fn find_early_leak<'a>(
     all: &[Finding<'_>],
     monitor: &PodLeaksMonitor,
@@ -162,6 +172,9 @@ pub(super) fn find_early_leak<'a>(
         let is_same =
             |it: &&Finding<'_>| it.inspection.id == early.inspection.id && it.series.resource == early.series.resource;
         let since_then = all.iter().find(is_same).filter(|now| now.trend.hours > early.trend.hours);
+        if since_then.is_some_and(Finding::has_dropped_from_limit) {
+            return true;
+        }
         let overall =
             since_then.map(|now| (now.trend.level - early.trend.level) / (now.trend.hours - early.trend.hours));
         overall

@@ -159,6 +159,27 @@ fn kill_for_lack_of_memory_fails_only_after_growth() {
 }
 
 #[test]
+fn leak_before_faults_counts_if_it_went_on_to_its_limit() {
+    let judge = |later: &dyn Fn(f64) -> f64| {
+        let pod = |minutes| {
+            let total = track(minutes, |at| (4.0 + if at <= 4.0 { 12.0 * at } else { later(at) }) * MIB);
+            let memory = ResourceSeries { limit: Some(128.0 * MIB), ..series(Resource::Memory, total) };
+            inspection("a", Runtime::Other, vec![memory])
+        };
+        let residues = Residues { early_leak: Some(pod(4)), ..Residues::default() };
+        let stored =
+            MonitorStatus { inspections: vec![pod(17)], residues: Some(residues.into()), ..MonitorStatus::default() };
+        let start = DateTime::UNIX_EPOCH;
+        let run = RunTime { started_at: start, first_cycle_at: start, now: start + chrono::TimeDelta::minutes(17) };
+        conclude(&Measured::new(&monitor(&json!({})), &stored, None).unwrap(), &[], &run).status
+    };
+    let killed = judge(&|at| if at < 10.0 { 12.0 * at } else { 0.0 });
+    assert_eq!(killed.outcome, Outcome::Failed);
+    assert!(killed.message.contains("leaks 720 MiB of memory per hour, and reaches its memory limit"), "{killed:?}");
+    assert_eq!(judge(&|at| 12.0 * at.min(6.0)).outcome, Outcome::Succeeded, "a warm-up ends below the limit");
+}
+
+#[test]
 fn new_pod_may_grow_to_level_of_older_one() {
     let pod = |name, minutes, full: f64| {
         let heap = series(Resource::Heap, track(minutes, |at| (20.0 * at).min(full) * MIB));
