@@ -12,7 +12,7 @@ use crate::report::{
 use soak_api::{
     MetricName, Reason,
     checkpoint::{Cause, Failure, Outcome, SectionKind},
-    records::{AlertRecord, CycleRecord, EvidenceRecord, MonitorRecord},
+    records::{AlertRecord, CycleRecord, EvidenceRecord, MonitorRecord, StepRecord},
     spec::monitor::MonitorKind,
     text,
 };
@@ -172,12 +172,10 @@ fn describe_cycles(report: &Report, run: &RunRecords, group: &FailureGroup, sect
     let uses_totals = (stored as u64) < failed && sections.len() == stored;
     let at_least = if (stored as u64) < failed && !uses_totals { "at least " } else { "" };
     let compare = |fault: &FaultSummary| {
-        let has_fault = |cycle: &&&CycleRecord| {
-            let mut steps =
-                cycle.phases.iter().filter(|phase| phase.name == fault.counts.phase).flat_map(|phase| &phase.steps);
-            steps.any(|step| step.name == fault.counts.step && step.fault().is_some())
-        };
-        let with = u32::try_from(sections.iter().filter(has_fault).count()).ok()?;
+        if sections.iter().any(|cycle| has_failed_before(cycle, fault)) {
+            return None;
+        }
+        let with = u32::try_from(sections.iter().filter(|cycle| find_step(cycle, fault).is_some()).count()).ok()?;
         let counted = (with, u32::try_from(sections.len()).ok()? - with);
         let (with, without) =
             if uses_totals { (fault.counts.failed_cycles, fault.other_failed_cycles) } else { counted };
@@ -199,4 +197,16 @@ fn describe_cycles(report: &Report, run: &RunRecords, group: &FailureGroup, sect
         },
         |(_, text)| text,
     )
+}
+
+/// Returns the step that has injected a fault in a cycle.
+fn find_step<'a>(cycle: &'a CycleRecord, fault: &FaultSummary) -> Option<&'a StepRecord> {
+    let phases = cycle.phases.iter().filter(|phase| phase.name == fault.counts.phase);
+    phases.flat_map(|phase| &phase.steps).find(|step| step.name == fault.counts.step && step.fault().is_some())
+}
+
+/// Returns whether a cycle had failed already when a fault started, which then can't be the cause.
+fn has_failed_before(cycle: &CycleRecord, fault: &FaultSummary) -> bool {
+    let Some(started_at) = find_step(cycle, fault).and_then(|step| step.started_at) else { return false };
+    failures::failure_periods(cycle).iter().any(|period| period.until < started_at)
 }

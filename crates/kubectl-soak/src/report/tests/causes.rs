@@ -42,6 +42,19 @@ fn few_cycles_are_counted_with_and_without_fault() {
 }
 
 #[test]
+fn fault_that_starts_after_failure_is_not_blamed() {
+    let mut records = failing_with_fault(6);
+    for cycle in &mut records.cycles {
+        let end = cycle.phases[2].steps[0].finished_at.unwrap();
+        for step in cycle.phases.iter_mut().flat_map(|phase| &mut phase.steps).filter(|it| it.fault().is_some()) {
+            step.started_at = Some(end + chrono::TimeDelta::seconds(1));
+        }
+    }
+    let cause = create_report(&records, None).cause;
+    assert!(cause.starts_with("Step verify/check failed in 2 of 6 cycles") && !cause.contains("without it"), "{cause}");
+}
+
+#[test]
 fn entry_of_history_has_start_of_same_sentence() {
     let errors = with_failed_check(json!({
         "name": "errors", "outcome": "Failed", "message": "", "metric": "loads.shop", "statistic": "FailureRate",
