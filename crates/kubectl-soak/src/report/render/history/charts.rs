@@ -45,7 +45,8 @@ impl Nights<'_> {
         let mut shown: Vec<&TrendReport> = Vec::new();
         for row in &rows {
             // A check has its limit to show, but a metric needs a course that no other chart has.
-            let is_constant = row.values.windows(2).all(|pair| pair[0].total_cmp(&pair[1]).is_eq());
+            let text = |value: f64| format::value(value, &row.unit);
+            let is_constant = row.values.windows(2).all(|pair| text(pair[0]) == text(pair[1]));
             let is_repeated = shown.iter().any(|known| (&known.values, &known.unit) == (&row.values, &row.unit));
             if check_name(row).is_some() || !is_constant && !is_repeated {
                 shown.push(row);

@@ -71,7 +71,8 @@ fn page_has_only_charts_that_add_information_and_names_changed_variable() {
     let mut entries = entries("latency");
     for (number, entry) in (0_u8..).zip(&mut entries) {
         let metric = |name: &str, p50| MetricSummary { name: name.into(), p50, ..MetricSummary::default() };
-        entry.metrics.extend([metric("phases.pause", 10.0), metric("phases.pay", 100.0 + f64::from(number % 4) * 3.5)]);
+        let pause = metric("phases.pause", 10.0 + f64::from(number % 2) / 1e3);
+        entry.metrics.extend([pause, metric("phases.pay", 100.0 + f64::from(number % 4) * 3.5)]);
         entry.variables = Some([("shop/web/POOL".into(), if number < 17 { "0a1b" } else { "77f0" }.into())].into());
     }
     let page = Nights { schedule: "nightly", entries: &entries }.to_html(&[]).unwrap();
