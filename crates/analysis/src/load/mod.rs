@@ -21,7 +21,7 @@ pub use address::is_public;
 pub use histogram::Histogram;
 pub use messages::FailureMessages;
 pub use names::{path_of, select, with_method};
-pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, cause};
+pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, add_cause, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
 pub use tick::{End, Tick, TimeSpan, Totals};
 pub use timeline::{Point, Timeline};

@@ -108,7 +108,7 @@ impl Tally {
         let Some(cause) = cause else { return self.succeeded.record(latency) };
         self.failures += 1;
         self.failed.record(latency);
-        self.add_cause(cause, 1);
+        add_cause(&mut self.causes, cause, 1);
     }
 
     /// Adds the requests of another tally.
@@ -120,13 +120,7 @@ impl Tally {
         self.denied = self.denied.saturating_add(other.denied);
         self.succeeded.merge(&other.succeeded);
         self.failed.merge(&other.failed);
-        other.causes.iter().for_each(|(cause, count)| self.add_cause(cause, *count));
-    }
-
-    fn add_cause(&mut self, cause: &str, count: u64) {
-        let has_room = self.causes.len() < MAX_CAUSES || self.causes.contains_key(cause);
-        let total = self.causes.entry(if has_room { cause } else { cause::OTHER }.to_owned()).or_default();
-        *total = total.saturating_add(count);
+        other.causes.iter().for_each(|(cause, count)| add_cause(&mut self.causes, cause, *count));
     }
 
     /// Returns the sum of several tallies.
@@ -178,6 +172,13 @@ impl Tally {
 pub(super) fn split_count(value: f64, count: u64) -> impl Iterator<Item = (f64, u32)> {
     let starts = (0..count).step_by(u32::MAX as usize).take(1_000);
     starts.map(move |start| (value, u32::try_from(count - start).unwrap_or(u32::MAX)))
+}
+
+/// Counts failed requests by their cause. Causes beyond the maximum number count as [`cause::OTHER`].
+pub fn add_cause(causes: &mut BTreeMap<String, u64>, cause: &str, count: u64) {
+    let has_room = causes.len() < MAX_CAUSES || causes.contains_key(cause);
+    let total = causes.entry(if has_room { cause } else { cause::OTHER }.to_owned()).or_default();
+    *total = total.saturating_add(count);
 }
 
 #[cfg(test)]

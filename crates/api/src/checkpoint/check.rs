@@ -11,7 +11,10 @@ use crate::{
     MetricName,
     spec::criteria::{Percentile, Statistic},
 };
-use soak_analysis::window::{Batch, Windows};
+use soak_analysis::{
+    load::add_cause,
+    window::{Batch, Windows},
+};
 
 /// Outcome of a check or a coverage condition, with its explanation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -88,6 +91,37 @@ pub struct Evidence {
     /// Whether the value is the CPU that a container has used while the loads were paused, in cores.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_idle_cpu: bool,
+    /// Failed requests in the time of `during`. Only set for a failed check of the failure rate of a load, without a window.
+    #[serde(skip_serializing_if = "FailedRequests::is_empty")]
+    pub failed_requests: FailedRequests,
+}
+
+/// Numbers of the failed requests that a check has counted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FailedRequests {
+    /// Numbers by cause, such as `Timeout`.
+    pub by_cause: BTreeMap<String, u64>,
+    /// Numbers by the phase in which the requests failed. Failures between two cycles are not included.
+    pub by_phase: BTreeMap<String, u64>,
+}
+
+impl FailedRequests {
+    /// Returns whether no request has failed.
+    pub fn is_empty(&self) -> bool {
+        self.by_cause.is_empty()
+    }
+
+    /// Adds the requests of a later time.
+    pub fn merge(&mut self, other: &Self) {
+        for (cause, count) in &other.by_cause {
+            add_cause(&mut self.by_cause, cause, *count);
+        }
+        for (phase, count) in &other.by_phase {
+            let total = self.by_phase.entry(phase.clone()).or_default();
+            *total = total.saturating_add(*count);
+        }
+    }
 }
 
 /// Value of a statistic during one phase.
@@ -202,6 +236,9 @@ pub struct TimedSamples {
     pub windows: Windows,
     /// Number of failed requests whose time is unknown.
     pub unplaced_failures: u64,
+    /// Failed requests among the samples of a failure rate.
+    #[serde(skip_serializing_if = "FailedRequests::is_empty")]
+    pub failed_requests: FailedRequests,
 }
 
 /// Time of a phase or of a fault, in milliseconds since 1970.

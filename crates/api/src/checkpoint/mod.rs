@@ -38,8 +38,8 @@ mod signal;
 
 pub use cause::Cause;
 pub use check::{
-    BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, Origin, OutputCycles,
-    ProvisionalSamples, TimeRange, TimedSamples, quantity_name,
+    BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, FailedRequests, Origin,
+    OutputCycles, ProvisionalSamples, TimeRange, TimedSamples, quantity_name,
 };
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use cpu::{CpuCost, CpuProfile, CpuSample, FunctionTime, IdleCpu, IdleState, PhaseCpu, Starvation};

@@ -35,6 +35,7 @@ use soak_plan::{
 };
 
 pub(super) use results::{describe_activity, variable};
+pub(super) use ticks::find_failing_phase;
 pub(super) use verdict::{Unjudged, find_unjudged_failure, notes};
 
 /// State of the loads, as the steps of the current phase see it.

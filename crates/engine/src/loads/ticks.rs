@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Decision, health, impact};
 use crate::signals;
 use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause, path_of};
-use soak_api::checkpoint::Worker;
+use soak_api::checkpoint::{PhaseStatus, Worker};
 use soak_plan::{Observations, WorkerState};
 
 /// Interval in which ticks are counted. Each time costs a status write.
@@ -184,10 +184,10 @@ impl Decision<'_, '_> {
     }
 
     fn add_failures_to_phase(&mut self, tick: &Tick, failures: u64) {
-        let at = tick.failing.map_or(tick.until, |span| span.first);
-        let phase = self.phases.iter().rfind(|phase| phase.first_started_at.timestamp_millis() <= at);
-        if let Some(phase) = phase.filter(|_| failures > 0) {
-            self.added.add_failures(&phase.name, failures);
+        if failures > 0
+            && let Some(phase) = find_failing_phase(self.phases, tick)
+        {
+            self.added.add_failures(phase, failures);
         }
     }
 
@@ -206,4 +206,10 @@ impl Decision<'_, '_> {
     pub(super) fn add_missing(&mut self, milliseconds: i64) {
         self.added.missing_milliseconds += milliseconds.max(0).unsigned_abs();
     }
+}
+
+/// Returns the name of the phase in which the first request of a tick has failed.
+pub(crate) fn find_failing_phase<'a>(phases: &'a [PhaseStatus], tick: &Tick) -> Option<&'a str> {
+    let at = tick.failing.map_or(tick.until, |span| span.first);
+    Some(&phases.iter().rfind(|phase| phase.first_started_at.timestamp_millis() <= at)?.name)
 }

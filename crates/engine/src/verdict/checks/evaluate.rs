@@ -13,7 +13,8 @@ use soak_analysis::{Baseline, Goal, Measurement, Range, Samples, Verdict, load::
 use soak_api::{
     RunState,
     checkpoint::{
-        CheckResult, CheckStatus, ChecksState, Evidence, Origin, Outcome, OutputCycles, TimeRange, TimedSamples,
+        CheckResult, CheckStatus, ChecksState, Evidence, FailedRequests, Origin, Outcome, OutputCycles, TimeRange,
+        TimedSamples,
     },
     format,
     spec::criteria::Statistic,
@@ -200,9 +201,19 @@ impl Evaluation<'_> {
             mean: is_baseline.then(|| finite(self.compared_value(values)?.value)).flatten(),
             origin: self.state.baseline.origins.get(&self.check.quantity()).filter(|_| is_baseline).cloned(),
             accepted: false,
+            failed_requests: self.failed_requests(outcome),
             ..Evidence::default()
         };
         CheckResult { status: CheckStatus { name: name.clone(), outcome, message }, evidence }
+    }
+
+    /// Returns the requests that have failed a check of the failure rate in a part of the time. A window has only some of them.
+    fn failed_requests(&self, outcome: Outcome) -> FailedRequests {
+        let is_whole_rate = self.check.statistic == Statistic::FailureRate && self.check.time.window.is_none();
+        match &self.timed {
+            Some(timed) if outcome == Outcome::Failed && is_whole_rate => timed.failed_requests.clone(),
+            _ => FailedRequests::default(),
+        }
     }
 
     /// Returns whether the samples are the outcomes of all evaluations of a monitor.

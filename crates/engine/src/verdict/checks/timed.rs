@@ -10,7 +10,10 @@
 )]
 
 use super::{cpu, episodes, window};
-use crate::{Context, loads::Counted};
+use crate::{
+    Context,
+    loads::{Counted, find_failing_phase},
+};
 use soak_analysis::{
     Samples, Series, Sketch,
     load::{Tally, Tick, TimeSpan},
@@ -18,7 +21,7 @@ use soak_analysis::{
 };
 use soak_api::{
     RunState,
-    checkpoint::{ChecksState, TimedSamples},
+    checkpoint::{ChecksState, FailedRequests, PhaseStatus, TimedSamples},
     spec::criteria::Statistic,
 };
 use soak_plan::{
@@ -37,33 +40,49 @@ pub(super) struct Moment {
     pub(super) origin: TimeSpan,
     pub(super) has_failed: bool,
     batch: Batch,
+    failed_requests: FailedRequests,
 }
 
 impl Moment {
     fn instant(at: i64, samples: Sketch) -> Self {
-        Self { time: [at, at].into(), origin: [at, at].into(), has_failed: false, batch: samples.into() }
+        Self::span([at, at].into(), samples)
     }
 
-    fn from_tick(tick: &Tick, request: Option<&str>, figure: LoadFigure) -> Self {
+    fn span(time: TimeSpan, samples: Sketch) -> Self {
+        Self {
+            time,
+            origin: time,
+            has_failed: false,
+            batch: samples.into(),
+            failed_requests: FailedRequests::default(),
+        }
+    }
+
+    fn from_tick(tick: &Tick, request: Option<&str>, figure: LoadFigure, phases: &[PhaseStatus]) -> Self {
         let tally: Tally = soak_analysis::load::select(&tick.requests, request);
         let (time, has_failed) = (TimeSpan::from([tick.from, tick.until]), tally.failures > 0);
         let (ends, latencies) =
             if has_failed { (tick.failing.unwrap_or(time), &tally.failed) } else { (time, &tally.succeeded) };
         let longest = (latencies.quantile(1.0).unwrap_or(0.0) * 1e3) as i64;
         let origin = [ends.first, ends.last].map(|end| end.saturating_sub(longest)).into();
+        let mut failed_requests = FailedRequests::default();
+        if has_failed && figure == LoadFigure::Outcomes {
+            failed_requests.by_cause.clone_from(&tally.causes);
+            failed_requests.by_phase.extend(find_failing_phase(phases, tick).map(|it| (it.to_owned(), tally.failures)));
+        }
         let (origin, batch) = match figure {
             LoadFigure::Latency => (origin, tally.into()),
             LoadFigure::Outcomes => (origin, tally.outcomes().collect::<Sketch>().into()),
             LoadFigure::Rate | LoadFigure::PerCycle => (time, Sketch::of(tally.requests as f64).into()),
         };
-        Self { time, origin, has_failed, batch }
+        Self { time, origin, has_failed, batch, failed_requests }
     }
 
     /// Returns one sample for each request, so that their mean is all CPU time divided by all requests.
     #[expect(clippy::cast_sign_loss, reason = "counts are positive")]
     fn from_cpu(&cpu::Usage { time, cost }: &cpu::Usage) -> Option<Self> {
         let samples: Sketch = [(cost.per_request()?, cost.requests.ceil() as u32)].into_iter().collect();
-        Some(Self { time, origin: time, has_failed: false, batch: samples.into() })
+        Some(Self::span(time, samples))
     }
 
     /// Returns `None` if the check doesn't count the evaluation.
@@ -85,12 +104,13 @@ pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunS
     let first_cycle_at =
         status.alerts.as_ref().and_then(|it| it.first_cycle_at).filter(|_| status.termination.is_none());
     let cpu = cpu::add_recent(plan, counted, status, context);
+    let phases = status.current_section.as_ref().map_or(&[][..], |section| &section.phases);
     for check in plan.criteria.sampling_checks().filter(|check| check.is_timed()) {
         let (state, source) = (status.checks.get_or_insert_default(), &check.metric.source);
         let samples = state.timed_samples.entry(check.name.clone()).or_default();
         let moments = if let MetricSource::Load { load, request, figure } = source {
             let counted = counted.iter().find(|it| it.load == load && *figure != LoadFigure::PerCycle);
-            counted.map(|counted| read_load(counted, request.as_deref(), *figure, samples))
+            counted.map(|counted| read_load(counted, request.as_deref(), *figure, phases, samples))
         } else if let MetricSource::CpuPerRequest(monitor) = source {
             cpu.get(monitor.as_str()).map(|usage| Moment::from_cpu(usage).into_iter().collect())
         } else {
@@ -108,6 +128,7 @@ fn read_load(
     counted: &Counted<'_>,
     request: Option<&str>,
     figure: LoadFigure,
+    phases: &[PhaseStatus],
     samples: &mut TimedSamples,
 ) -> Vec<Moment> {
     let failures =
@@ -115,7 +136,12 @@ fn read_load(
     let placed = failures(&mut counted.ticks.iter().flat_map(|tick| tick.requests.values()));
     let unplaced = failures(&mut counted.results.requests.values()).saturating_sub(placed);
     samples.unplaced_failures = samples.unplaced_failures.saturating_add(unplaced);
-    counted.ticks.iter().filter(|tick| !tick.is_down).map(|tick| Moment::from_tick(tick, request, figure)).collect()
+    counted
+        .ticks
+        .iter()
+        .filter(|tick| !tick.is_down)
+        .map(|tick| Moment::from_tick(tick, request, figure, phases))
+        .collect()
 }
 
 /// Returns the unread evaluations within a period. Each stands for the time since the previous one.
@@ -155,10 +181,11 @@ fn add(check: &CheckPlan, moments: &[Moment], state: &mut ChecksState) {
     }
     let samples = state.timed_samples.entry(check.name.clone()).or_default();
     let (mut series, rule) = (decode_series(samples), window::rule(check));
-    for Moment { time, batch, .. } in selected {
+    for Moment { time, batch, failed_requests, .. } in selected {
         let before = samples.time.milliseconds;
         samples.time.add(time.first, time.last);
         samples.total.merge(batch);
+        samples.failed_requests.merge(failed_requests);
         if let Some(rule) = &rule {
             samples.windows.add(*time, samples.time.milliseconds - before, batch, rule);
         } else if let Some(value) = next_value(check, batch, &mut samples.block) {

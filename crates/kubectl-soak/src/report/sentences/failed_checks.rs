@@ -1,5 +1,7 @@
 //! Sentence about a failed check.
 
+use std::collections::BTreeMap;
+
 use super::{
     drifts,
     format::{self, count, counted},
@@ -9,7 +11,7 @@ use crate::report::{document::Report, records::RunRecords};
 use soak_analysis::load::cause;
 use soak_api::{
     MetricName, RequestFigure,
-    checkpoint::{CheckResult, Evidence},
+    checkpoint::{CheckResult, Evidence, FailedRequests},
     records::{Figures, LoadRecord, WORKING_SET},
     spec::{criteria::Statistic, monitor::MonitorKind},
     text,
@@ -25,7 +27,7 @@ pub(super) fn describe(report: &Report, run: &RunRecords, CheckResult { status, 
         return status.message.clone();
     }
     let described = match (exceeded(evidence), evidence.statistic, evidence.metric_name()) {
-        _ if evidence.is_partial() => None,
+        _ if evidence.is_partial() && evidence.failed_requests.is_empty() => None,
         (None, ..) | (_, None, _) => None,
         (
             Some((share, max)),
@@ -71,6 +73,11 @@ fn describe_times(report: &Report, load: &LoadRecord) -> String {
     if times.iter().fold(0_u64, |sum, (_, count)| sum.saturating_add(*count)) <= failures / 2 {
         times = load.failures_by_phase.clone().into_iter().collect();
     }
+    describe_worst_times(times, failures)
+}
+
+/// Names the two phases or faults with the most of some failed requests.
+fn describe_worst_times(mut times: Vec<(String, u64)>, failures: u64) -> String {
     times.sort_by_key(|(_, failures)| std::cmp::Reverse(*failures));
     match &times[..] {
         [] => String::new(),
@@ -95,23 +102,32 @@ fn describe_errors(report: &Report, evidence: &Evidence, share: f64, max: f64) -
         failures: (share * evidence.samples as f64).round() as u64,
         ..Figures::default()
     };
-    let Figures { requests, failures, .. } = load.map_or(estimate, |load| load.total.figures);
-    let details =
-        load.map(|load| describe_times(report, load) + &describe_most_frequent_error(load)).unwrap_or_default();
     let [share, max] = [share, max].map(|share| format::value(share, "%"));
-    format!("{} of {} failed ({share}, limit {max}){details}", count(failures), counted(requests, "request"))
+    let describe =
+        |figures: Figures| format!("{} of {} failed", count(figures.failures), counted(figures.requests, "request"));
+    if evidence.is_partial() {
+        let FailedRequests { by_cause, by_phase } = &evidence.failed_requests;
+        let times = describe_worst_times(by_phase.clone().into_iter().collect(), estimate.failures);
+        let error = describe_most_frequent_error(by_cause, estimate.failures, load);
+        return format!("{} {} ({share}, limit {max}){times}{error}", describe(estimate), evidence.during);
+    }
+    let Some(load) = load else { return format!("{} ({share}, limit {max})", describe(estimate)) };
+    let error = describe_most_frequent_error(&load.total.causes, load.total.figures.failures, Some(load));
+    format!("{} ({share}, limit {max}){}{error}", describe(load.total.figures), describe_times(report, load))
 }
 
-fn describe_most_frequent_error(load: &LoadRecord) -> String {
-    let Some((error, count)) = load.total.causes.iter().max_by_key(|(_, count)| **count) else { return String::new() };
-    if let Some(text) = load.frequent_error.as_ref().filter(|_| error == cause::OTHER) {
+fn describe_most_frequent_error(causes: &BTreeMap<String, u64>, failures: u64, load: Option<&LoadRecord>) -> String {
+    let Some((error, count)) = causes.iter().max_by_key(|(_, count)| **count) else { return String::new() };
+    if error == cause::OTHER
+        && let Some(text) = load.and_then(|load| load.frequent_error.as_ref())
+    {
         return format!(", most often with \"{}\"", text::cut(text, MAX_QUOTE));
     }
-    let exception = match &load.last_exception {
+    let exception = match load.and_then(|load| load.last_exception.as_ref()) {
         Some(exception) if error == cause::EXCEPTION => format!(" ({})", text::cut(exception, MAX_QUOTE)),
         _ => String::new(),
     };
-    let link = if *count == load.total.figures.failures { "with" } else { "mostly with" };
+    let link = if *count == failures { "with" } else { "mostly with" };
     format!(", {link} {}{exception}", text::cut(&cause::describe(error), 40))
 }
 

@@ -44,6 +44,10 @@ fn few_cycles_are_counted_with_and_without_fault() {
 #[test]
 fn fault_that_starts_after_failure_is_not_blamed() {
     let mut records = failing_with_fault(6);
+    for failure in records.cycles.iter_mut().flat_map(|cycle| &mut cycle.failure) {
+        failure.reason = "NonZeroExit".into();
+    }
+    assert!(create_report(&records, None).cause.contains("2 of 2 cycles with the fault"));
     for cycle in &mut records.cycles {
         let end = cycle.phases[2].steps[0].finished_at.unwrap();
         for step in cycle.phases.iter_mut().flat_map(|phase| &mut phase.steps).filter(|it| it.fault().is_some()) {
@@ -52,6 +56,19 @@ fn fault_that_starts_after_failure_is_not_blamed() {
     }
     let cause = create_report(&records, None).cause;
     assert!(cause.starts_with("Step verify/check failed in 2 of 6 cycles") && !cause.contains("without it"), "{cause}");
+}
+
+#[test]
+fn failure_rate_of_some_phases_names_their_requests_and_errors() {
+    let records = with_failed_check(json!({
+        "name": "errors", "outcome": "Failed", "message": "", "metric": "loads.shop", "statistic": "FailureRate",
+        "value": 94.0 / 4_546.0, "max": 0.0, "samples": 4_546, "during": "outside of the phase faults",
+        "failedRequests": {"byCause": {"HTTP503": 94}, "byPhase": {"kill": 40, "restart": 54}},
+    }));
+    let expected = "94 of 4546 requests failed outside of the phase faults (2.07 %, limit 0 %), \
+                    54 during restart and 40 during kill, with HTTP503";
+    let cause = create_report(&records, None).cause;
+    assert!(cause.starts_with(expected), "{cause}");
 }
 
 #[test]

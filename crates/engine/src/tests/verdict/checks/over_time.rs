@@ -141,6 +141,20 @@ fn fault_includes_its_aftermath_but_no_later_failure() {
 }
 
 #[test]
+fn failed_check_counts_only_its_own_requests_by_cause_and_phase() {
+    let fields = json!({"metric": "loads.shop", "statistic": "FailureRate", "outside": {"phase": "one"}, "max": "0%"});
+    let mut world =
+        World::new(under_load(json!([sleep("one", "1m"), sleep("two", "1m"), sleep("three", "1m")]), fields));
+    world.downtime = Some(world.now + TimeDelta::seconds(30)..world.now + TimeDelta::seconds(140));
+    let status = world.run_for(HOUR);
+    let failed = &status.check_results()[0].evidence.failed_requests;
+    assert_eq!(failed.by_phase.keys().collect::<Vec<_>>(), ["three", "two"]);
+    let total: u64 = failed.by_phase.values().sum();
+    assert_eq!(failed.by_cause.values().sum::<u64>(), total);
+    assert!((500..=820).contains(&total), "10 requests fail in each of up to 80 seconds: {failed:?}");
+}
+
+#[test]
 fn calm_time_does_not_dilute_fault_and_fault_does_not_spoil_calm_time() {
     let latency = |statistic: &str, during: Value, latency| {
         with_fault(json!({"statistic": statistic, "during": during, "max": "150ms"}), 0..0, latency)
