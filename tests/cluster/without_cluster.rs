@@ -49,7 +49,8 @@ fn reports_of_all_releases_have_their_verdicts_and_cycles() {
         write_records(&release, &directory.join("store"));
         let expected: Value = serde_json::from_str(&release.read("finished/report.json")).unwrap();
         let (run, output) = (expected["run"]["name"].as_str().unwrap(), directory.join("report"));
-        call(&directory.join("store"), &["report", run, "-o", &output.to_string_lossy()]).unwrap();
+        let namespace = expected["run"]["namespace"].as_str().unwrap();
+        call(&directory.join("store"), &["report", run, "-n", namespace, "-o", &output.to_string_lossy()]).unwrap();
         let report: Value = serde_json::from_slice(&fs::read(output.join("summary.json")).unwrap()).unwrap();
         for field in ["/run", "/verdict/phase", "/stored", "/cycles/succeeded", "/cycles/failed"] {
             assert_eq!(report.pointer(field), expected.pointer(field), "{field} of {}", release.name);

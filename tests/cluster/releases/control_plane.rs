@@ -62,7 +62,11 @@ impl ControlPlane {
         let namespace = Namespace { name: objects[0]["metadata"]["name"].as_str().unwrap().into(), client };
         let created_at = objects[0]["metadata"]["creationTimestamp"].as_str().unwrap().parse().unwrap();
         let this = Self { namespace, directory, created_at, daemons };
-        this.kubectl(&["apply", "--filename", release.path("manifests/access.yaml").to_str().unwrap()]);
+        // Since format 5, the roles are part of each manifest.
+        let access = release.path("manifests/access.yaml");
+        if access.exists() {
+            this.kubectl(&["apply", "--filename", access.to_str().unwrap()]);
+        }
         this
     }
 

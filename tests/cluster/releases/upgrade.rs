@@ -68,6 +68,46 @@ async fn objects_of_format_4_work_after_upgrade() {
     check_manifests(&cluster, &release);
 }
 
+#[tokio::test]
+async fn finished_runs_of_format_5_keep_their_verdicts() {
+    let release = Release::named("9e6501f");
+    for (directory, exit_code) in [("finished", 1), ("gate", 0)] {
+        let cluster = ControlPlane::start(&release, &release.objects_in(&[directory])).await;
+        apply_manifest(&cluster, &release, directory);
+        check_report_of("app", directory, &cluster, &release, exit_code);
+    }
+}
+
+#[tokio::test]
+async fn active_run_of_format_5_is_aborted_after_upgrade() {
+    let release = Release::named("9e6501f");
+    let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
+    apply_manifest(&cluster, &release, "active");
+    let mut operator = cluster.operator("127.0.0.1:0");
+    operator.arg("--helper-image=localhost/helper:1");
+    let _operator = cluster.start_after_upgrade(operator);
+    stdout(cluster.plugin(&["abort", "app"]));
+    let status = json!(cluster.namespace.wait_until_finished("app").await.status);
+    assert_eq!(json!([status["phase"], status["reason"]]), json!(["Aborted", "Aborted"]), "{status:#}");
+    stdout(cluster.plugin(&["report", "app", "--output", cluster.directory.join("report").to_str().unwrap()]));
+    let is_empty = || async { cluster.list(API, "failureinjections").await.is_empty().then_some(()) };
+    wait_for("the deletion of all injections", is_empty).await;
+}
+
+/// Applies the output of `init` again, which adds the roles of a stored run. They must have all permissions that the run needs today.
+fn apply_manifest(cluster: &ControlPlane, release: &Release, name: &str) {
+    let manifest = release.path(&format!("manifests/{name}.yaml")).display().to_string();
+    stdout(cluster.plugin(&["validate", &manifest]));
+    cluster.kubectl(&["apply", "--validate=strict", "--filename", &manifest]);
+    let needed = cluster.directory.join("roles.yaml");
+    fs::write(&needed, stdout(cluster.plugin(&["rbac", "-f", &manifest]))).unwrap();
+    let changes = cluster.kubectl(&["auth", "reconcile", "--dry-run=client", "--output=json", "-f", needed.to_str().unwrap()]);
+    let rules = |role: &Value| (role["kind"] == "Role").then(|| role["rules"].clone());
+    let roles = serde_json::Deserializer::from_str(&changes).into_iter::<Value>();
+    let needed: Vec<Value> = roles.filter_map(|object| rules(&object.unwrap())).collect();
+    assert_eq!(json!(needed), json!([parse_json(&cluster.kubectl(&["get", "role", "soak-app", "--output=json"]))["rules"]]));
+}
+
 /// Without a node, the inspector is silent, so the run is judged on what it has stored.
 async fn check_active_inspection(cluster: &ControlPlane) {
     let status = json!(cluster.namespace.wait_until_finished("active").await.status);
@@ -154,26 +194,31 @@ async fn check_schedule_and_template(cluster: &ControlPlane) {
 }
 
 fn check_report(cluster: &ControlPlane, release: &Release, exit_code: i32) {
+    check_report_of("finished", "finished", cluster, release, exit_code);
+}
+
+/// Compares the report on a run with each file that the release has in a directory.
+fn check_report_of(run: &str, released: &str, cluster: &ControlPlane, release: &Release, exit_code: i32) {
     let directory = cluster.directory.join("report");
-    let output = cluster.plugin(&["report", "finished", "--exit-code", "--output", directory.to_str().unwrap()]);
+    let output = cluster.plugin(&["report", run, "--exit-code", "--output", directory.to_str().unwrap()]);
     let messages = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(output.status.code() == Some(exit_code) && !messages.contains("warning"), "{messages}");
     let read = |file: &str| fs::read_to_string(directory.join(file)).unwrap();
     let compare = |file: &str, current: String, parse: fn(&str) -> Value| {
-        difference::find(file, &parse(&release.read(&format!("finished/{file}"))), &parse(&current))
+        let path = format!("{released}/{file}");
+        if file != "report.json" && !release.path(&path).exists() {
+            return Vec::new();
+        }
+        difference::find(file, &parse(&release.read(&path)), &parse(&current))
     };
     let differences = [
         compare("report.json", read("summary.json"), parse_json),
         compare("ctrf.json", read("ctrf.json"), parse_json),
         compare("junit.xml", read("junit.xml"), parse_tags),
-        compare("events.jsonl", stdout(cluster.plugin(&["events", "finished", "--json"])), parse_lines),
+        compare("events.jsonl", stdout(cluster.plugin(&["events", run, "--json"])), parse_lines),
     ];
     let differences = differences.concat().join("\n");
-    assert!(
-        differences.is_empty(),
-        "the report on the finished run of release {} differs:\n{differences}",
-        release.name
-    );
+    assert!(differences.is_empty(), "the report on {released} of release {} differs:\n{differences}", release.name);
 }
 
 fn parse_json(text: &str) -> Value {
