@@ -88,8 +88,13 @@ impl WatchState {
     /// Adds a lease. Without a run, the lease includes all objects.
     pub(super) fn add_lease(&mut self, run: Option<RunRef>, name: &str) -> u64 {
         self.last_lease_id += 1;
-        // The previous step may have installed the kind again.
-        if self.lacks_kind() {
+        let is_denied = self.is_denied();
+        if is_denied {
+            // The known objects stay hidden until the API server has allowed a list.
+            (self.failure, self.synced) = (None, false);
+        }
+        // The previous step may have installed the kind again, and the user may have restored the permission.
+        if is_denied || self.lacks_kind() {
             self.confirmed = false;
             self.confirmation.reset();
             self.list_requested.notify_waiters();
@@ -661,6 +666,32 @@ mod tests {
         state.assume("a", ResponseState::Object(&object("a", "9")), &types());
         state.handle_event(Err(ApiFailure::definite(Class::Transient, "timeout")), &types());
         assert!(matches!(state.lookup("a"), Lookup::Failed { .. }), "an outage shows the object of another account");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn new_lease_asks_server_again_after_denial() {
+        use futures::FutureExt;
+        let deny = async |state: &mut WatchState| {
+            for _ in 0..2 {
+                state.handle_event(Err(ApiFailure::definite(Class::Forbidden, "denied")), &types());
+                tokio::time::advance(CONFIRMATION * 2).await;
+            }
+            assert!(matches!(state.lookup("a"), Lookup::Failed { transient: false, .. }));
+        };
+        let mut state = synced(&[object("a", "1")]);
+        deny(&mut state).await;
+        let requests = state.list_requested.clone();
+        let request = requests.notified();
+        state.add_lease(Some(run("two")), "a");
+        assert!(request.now_or_never().is_some());
+        assert_eq!(observed_version(&state), "?", "the object is hidden until the server has answered");
+        assert!(matches!(state.lookup("a"), Lookup::Syncing));
+        deny(&mut state).await;
+        state.add_lease(Some(run("three")), "a");
+        for event in [Event::Init, Event::InitApply(object("a", "2")), Event::InitDone] {
+            state.handle_event(Ok(event), &types());
+        }
+        assert_eq!(observed_version(&state), "2");
     }
 
     #[tokio::test(start_paused = true)]
