@@ -56,7 +56,7 @@ impl Outages {
 
     /// Adds a failed request. The time since a recent failure counts too.
     pub fn add_failure(&mut self, request: Period) {
-        let recent = self.periods.last().map(|last| last.end).filter(|end| request.start - *end <= MAX_FAILURE_GAP);
+        let recent = self.last_end().filter(|end| request.start - *end <= MAX_FAILURE_GAP);
         self.add(recent.map_or(request.start, |end| end.min(request.start))..request.end);
     }
 
@@ -85,6 +85,11 @@ impl Outages {
     pub fn within(&self, period: &Period) -> TimeDelta {
         let overlap = |outage: &Period| outage.end.min(period.end) - outage.start.max(period.start);
         self.periods.iter().map(|outage| overlap(outage).max(TimeDelta::zero())).sum()
+    }
+
+    /// Returns the end of the last outage, without slow answers.
+    pub fn last_end(&self) -> Option<DateTime<Utc>> {
+        self.periods.last().map(|period| period.end)
     }
 
     /// Returns the outage or slow answer that ended last.

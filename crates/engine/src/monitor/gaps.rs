@@ -10,7 +10,7 @@ use soak_api::{
     Reason, RunState,
     checkpoint::{Alert, Alerts},
 };
-use soak_plan::{Plan, monitor::MonitorPlan};
+use soak_plan::{Observations, Plan, monitor::MonitorPlan};
 
 /// Minimum time between two status writes that show that the monitors are running.
 const MIN_RENEWAL_INTERVAL: TimeDelta = TimeDelta::seconds(5);
@@ -30,7 +30,9 @@ pub(super) fn measure_downtime(
     if alerts.renew_at.is_some_and(|at| !context.has_reached(at)) {
         return;
     }
-    let resumed_at = context.resumed_at().map(|at| at.min(context.now));
+    // A slow answer delays this write too, but the monitors continue in that time, and keep their alerts.
+    let Observations { since, outages, .. } = context.observations;
+    let resumed_at = outages.last_end().max(*since).map(|at| at.min(context.now));
     if let Some((start, end)) = alerts.renew_at.zip(resumed_at).filter(|(start, end)| start < end) {
         alerts.downtime_milliseconds = alerts.downtime_milliseconds.saturating_add((end - start).num_milliseconds());
         for monitor in monitors {

@@ -176,6 +176,19 @@ fn downtime_of_operator_counts_as_gap_of_monitor() {
 }
 
 #[test]
+fn slow_write_of_status_is_no_downtime() {
+    let mut monitors = two_monitors();
+    monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
+    let mut world = start(json!({"cycles": 1, "monitors": monitors}));
+    world.evaluate(1, Some(1.0));
+    world.outages.add_slow_answer(at(2)..at(20));
+    world.evaluate(20, Some(1.0));
+    assert_eq!(world.alert_status().downtime_milliseconds, 0);
+    let status = world.run_for(HOUR * 2);
+    assert!(status.phase == RunPhase::Succeeded && !status.message.contains("evaluated"), "{}", status.message);
+}
+
+#[test]
 fn downtime_during_failure_of_monitor_counts_once() {
     let mut monitors = two_monitors();
     monitors[0]["alerts"][0]["policy"] = "FailCycle".into();
