@@ -34,6 +34,11 @@ pub mod cause {
         format!("HTTP{code}")
     }
 
+    /// Returns the status of HTTP that a cause stands for.
+    pub fn to_status(cause: &str) -> Option<u16> {
+        cause.strip_prefix("HTTP")?.parse().ok()
+    }
+
     /// Names of the status codes of gRPC.
     const GRPC_CODES: [&str; 17] = [
         "OK",
@@ -135,6 +140,12 @@ impl Tally {
         self.client_errors > 0 && self.client_errors >= self.successes()
     }
 
+    /// Returns whether a server has responded with HTTP, but never with a status below 400 or one that the request expects.
+    pub fn was_always_rejected(&self) -> bool {
+        let is_rejection = |cause: &String| cause::to_status(cause).is_some_and(|status| status >= 400);
+        self.client_errors >= self.successes() && (self.client_errors > 0 || self.causes.keys().any(is_rejection))
+    }
+
     /// Returns the number of successful requests.
     pub const fn successes(&self) -> u64 {
         self.requests.saturating_sub(self.failures)
@@ -213,5 +224,19 @@ mod tests {
     fn outcomes_of_month_at_high_rate_are_complete() {
         let tally = Tally { requests: 26_000_000_000, failures: 7, ..Tally::default() };
         assert_eq!(tally.outcomes().map(|(_, count)| u64::from(count)).sum::<u64>(), tally.requests);
+    }
+
+    #[test]
+    fn only_statuses_of_http_are_rejections() {
+        for (causes, expected) in [
+            (&[Some("HTTP404"), Some("Timeout")][..], true),
+            (&[Some("HTTP404"), None], false),
+            (&[Some("HTTP302")], false),
+            (&[Some("GRPC5"), Some("ConnectionRefused")], false),
+        ] {
+            let mut tally = Tally::default();
+            causes.iter().for_each(|cause| tally.record(Duration::ZERO, *cause));
+            assert_eq!(tally.was_always_rejected(), expected, "{causes:?}");
+        }
     }
 }

@@ -79,9 +79,14 @@ fn find_obstacle(plan: &LoadPlan, load: &LoadStatus) -> Option<String> {
             percent(plan.min_share)
         ));
     }
-    let Tally { requests, denied, .. } = load.totals.total();
+    let total = load.totals.total();
+    let Tally { requests, denied, .. } = total;
     if denied > requests / 2 {
         return Some(format!("{denied} of {requests} requests got a 401 or a 403, so check the credentials"));
+    }
+    // A load that only runs during a fault can be meant to fail.
+    if total.was_always_rejected() && requests > load.totals.in_faults.requests {
+        return Some("no request got a 2xx or 3xx, so check the paths and the base path of the API".into());
     }
     (unanswered > 0.5).then(|| format!("the script got no response for {} of its time", percent(unanswered)))
 }
@@ -111,7 +116,9 @@ fn name_requests(load: &LoadStatus) -> Vec<String> {
     let rejected = describe(|tally| if tally.has_only_client_errors() { 0 } else { tally.client_errors }, "got a 4xx");
     let untested: Vec<&str> =
         named().filter(|(_, tally)| tally.has_only_client_errors()).map(|(name, _)| name.as_str()).collect();
-    let untested = (!untested.is_empty()).then(|| format!("{} only ever got a 4xx", untested.join(" and ")));
+    // The obstacle says so if this applies to all requests.
+    let is_news = !untested.is_empty() && !load.totals.total().was_always_rejected();
+    let untested = is_news.then(|| format!("{} only ever got a 4xx", untested.join(" and ")));
     describe(|tally| tally.failures, "failed").chain(untested).chain(rejected).chain(redirected).collect()
 }
 

@@ -235,7 +235,11 @@ fn home(tick: &mut Tick) -> &mut Tally {
 
 #[test]
 fn invented_ids_are_named_but_wrong_credentials_prove_nothing() {
-    let status = with_ticks(|tick| home(tick).client_errors = RATE);
+    let status = with_ticks(|tick| {
+        let served = home(tick).clone();
+        home(tick).client_errors = RATE;
+        tick.requests.insert("list".into(), served);
+    });
     assert!(
         status.phase == RunPhase::Succeeded && status.message.contains("home only ever got a 4xx"),
         "{}",
@@ -319,4 +323,23 @@ fn verdict_says_that_script_of_lost_worker_started_again() {
         message.contains("1 lost workers (the pod was deleted or evicted; their script started again)"),
         "{message}"
     );
+}
+
+#[test]
+fn load_that_was_always_rejected_proves_nothing() {
+    type Edit = fn(&mut soak_analysis::load::Tick);
+    let cases: [(Edit, RunPhase); 3] = [
+        (|tick| tick.requests.values_mut().for_each(|it| it.client_errors = it.requests), RunPhase::Inconclusive),
+        // One operation of the API works.
+        (|tick| tick.requests.values_mut().for_each(|it| it.client_errors = it.requests - 1), RunPhase::Succeeded),
+        // A 404 in `expectedStatus` is an ordinary success.
+        (|_| {}, RunPhase::Succeeded),
+    ];
+    for (edit, phase) in cases {
+        let mut world = World::new(under_load(2, json!({})));
+        world.edit_tick = edit;
+        let status = world.run_for(HOUR);
+        assert_eq!(status.phase, phase, "{}", status.message);
+        assert_eq!(status.message.contains("no request got a 2xx or 3xx"), phase == RunPhase::Inconclusive);
+    }
 }
