@@ -36,7 +36,7 @@ impl RunTime {
 /// Returns the shortest time for which the container of a finding must be inspected. A heap decides long before the memory does.
 pub(super) fn hours_to_decide(worst: &Finding<'_>, all: &[Finding<'_>]) -> Option<f64> {
     let own = worst.hours_to_decide();
-    if worst.judgment != Judgment::Undecided || worst.series.resource != Resource::Memory {
+    if worst.judgment != Judgment::Undecided || worst.series.resource != Resource::Memory || worst.step.is_some() {
         return own;
     }
     let is_open = |it: &&Finding<'_>| {

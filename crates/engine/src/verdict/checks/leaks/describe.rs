@@ -1,6 +1,9 @@
 //! Sentences about findings.
 
-use super::judge::{Finding, Judgment, hours, is_garbage};
+use super::{
+    judge::{Finding, Judgment, hours, is_garbage},
+    residues::Step,
+};
 use soak_analysis::{Course, Trend, trend};
 use soak_api::{
     checkpoint::{Resource, Runtime},
@@ -43,7 +46,10 @@ pub(super) fn first_limit(finding: &Finding<'_>) -> Option<Limit> {
 
 /// Returns the sentence about a finding that isn't clean.
 pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: &str) -> String {
-    let Finding { inspection, series, judgment, trend, .. } = finding;
+    let Finding { inspection, series, judgment, trend, step, .. } = finding;
+    if let (Some(step), Judgment::Undecided | Judgment::Leak) = (*step, judgment) {
+        return describe_step(finding, step, advice);
+    }
     let pod = &inspection.pod;
     let resource = &series.resource;
     let per_request = per_request.map(|it| format!(" ({} per request)", format::value(it, resource.unit().symbol())));
@@ -72,6 +78,23 @@ pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: 
             format!("no pod has enough samples of its {}; {advice}", resource.noun())
         }
     }
+}
+
+/// Returns the sentence about memory that faults bring near its limit.
+fn describe_step(
+    Finding { inspection, series, judgment, trend, .. }: &Finding<'_>,
+    step: Step<'_>,
+    advice: &str,
+) -> String {
+    let [amount, level, limit] = [step.amount, trend.level, series.limit.unwrap_or_default()].map(format::bytes);
+    let (title, pod) = (step.title, &inspection.pod);
+    let claim = format!(
+        "{title} {amount} of memory in pod {pod} each time, and it has reached {level} of its limit of {limit}"
+    );
+    if *judgment == Judgment::Leak {
+        return claim;
+    }
+    format!("{claim}, which can be garbage that {} hasn't collected yet; {advice}", inspection.runtime.title())
 }
 
 /// Returns the sentence about a resource that has too few samples for a known cause.

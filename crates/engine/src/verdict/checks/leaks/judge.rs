@@ -1,6 +1,6 @@
 //! Decides which resources of which containers leak.
 
-use super::residues::find_ledger;
+use super::residues::{Step, find_ledger, find_step};
 use soak_analysis::{Course, Trend, is_sparse, late_rise, steep_trend, trend};
 use soak_api::{
     checkpoint::{Gap, GapCause, Inspection, Residues, Resource, ResourceSeries, Runtime, Site},
@@ -21,6 +21,8 @@ const MIN_CLASS_GROWTH: f64 = 1_024.0;
 const MAX_POOLS: f64 = 400.0;
 /// Share of its limit from which a resource is used up. The last sample before a kill is some seconds old.
 const USED_UP: f64 = 0.9;
+/// Number of further steps within which memory must reach its limit to fail.
+const NEAR_STEPS: f64 = 3.0;
 /// Shortest calm time that shows whether a resource grows without faults, in seconds.
 const MIN_CALM_SECONDS: f64 = 30.0;
 
@@ -43,11 +45,16 @@ pub(super) struct Finding<'a> {
     pub(super) trend: Trend,
     /// Site that holds the growing part.
     pub(super) site: Option<&'a Site>,
+    /// Step with which faults bring the memory near its limit.
+    pub(super) step: Option<Step<'a>>,
 }
 
 impl Finding<'_> {
     /// Returns the time for which the container must run for a decision.
     pub(super) fn hours_to_decide(&self) -> Option<f64> {
+        if self.step.is_some() {
+            return None;
+        }
         let hours = match self.trend.course {
             Course::TooShort(hours) if self.series.resource == Resource::Heap => {
                 let rest = f64::from(self.inspection.pause_milliseconds) * f64::from(Inspection::MIN_REST_FACTOR);
@@ -118,6 +125,15 @@ impl Finding<'_> {
         is_unproven && self.trend.course != Course::AtLimit && !self.inspection.ran_out_of_memory
     }
 
+    /// Returns the step that the memory takes with faults, if a few more of them would reach its limit. An allocator stops far below.
+    fn find_step_near_limit<'a>(&self, monitor: &PodLeaksMonitor, residues: &'a Residues) -> Option<Step<'a>> {
+        if self.series.resource != Resource::Memory || self.inspection.ran_out_of_memory {
+            return None;
+        }
+        let step = find_step(find_ledger(residues, &self.inspection.id, &Resource::Memory)?, monitor)?;
+        (self.trend.level + NEAR_STEPS * step.amount >= self.series.limit?).then_some(step)
+    }
+
     /// Returns whether this is the warm-up of a container that approaches the level of an older, clean one.
     fn warms_up_like(&self, older: &Self) -> bool {
         older.judgment == Judgment::Clean
@@ -131,7 +147,7 @@ impl Finding<'_> {
 pub(super) fn judge<'a>(
     inspections: &[&'a Inspection],
     monitor: &PodLeaksMonitor,
-    residues: &Residues,
+    residues: &'a Residues,
 ) -> Vec<Finding<'a>> {
     let mut all: Vec<Finding<'a>> = Vec::new();
     for inspection in inspections {
@@ -141,6 +157,13 @@ pub(super) fn judge<'a>(
     for finding in all.iter_mut().filter(|it| it.can_be_steps(monitor)) {
         if finding.grows_only_with_faults(residues) || finding.is_level_without_faults(residues) {
             finding.judgment = Judgment::Clean;
+        }
+    }
+    for finding in all.iter_mut().filter(|it| it.judgment < Judgment::Leak) {
+        finding.step = finding.find_step_near_limit(monitor, residues);
+        if finding.step.is_some() {
+            let can_be_garbage = finding.inspection.runtime.collects_late();
+            finding.judgment = if can_be_garbage { Judgment::Undecided } else { Judgment::Leak };
         }
     }
     let excuse = |finding: &Finding<'a>| {
@@ -182,7 +205,7 @@ pub(super) fn find_early_leak<'a>(
             .chain(early.calm_growth_per_hour(residues))
             .any(|growth| growth >= early.trend.per_hour / 2.0)
     };
-    let findings = judge(&[residues.early_leak.as_ref()?], monitor, &Residues::default());
+    let findings = judge(&[residues.early_leak.as_ref()?], monitor, &super::NO_RESIDUES);
     findings.into_iter().find(|early| early.judgment == Judgment::Leak && has_continued(early))
 }
 
@@ -198,8 +221,14 @@ fn judge_series<'a>(
     if series.resource == Resource::Heap && total.course != Course::AtLimit {
         total = steep_trend(&series.total.series, amount).unwrap_or(total);
     }
-    let finding =
-        |judgment, trend| Finding { inspection, series, judgment, trend, site: find_site(inspection, series, &trend) };
+    let finding = |judgment, trend| Finding {
+        inspection,
+        series,
+        judgment,
+        trend,
+        site: find_site(inspection, series, &trend),
+        step: None,
+    };
     let judgment = match total.course {
         _ if is_cause_of_kill(inspection, series) => Judgment::Leak,
         Course::Steady | Course::AtLimit if series.resource == Resource::Memory => {

@@ -79,7 +79,7 @@ impl<'a> Measured<'a> {
         let calm_growth = ledger.and_then(|ledger| ledger.calm.per_second(min_seconds));
         let is_stepwise = finding.grows_only_with_faults(self.residues)
             || calm_growth.is_some_and(|per_second| 3_600.0 * per_second < finding.trend.per_hour / 2.0);
-        finding.judgment == Judgment::Leak && !is_stepwise && !is_exhausted
+        finding.judgment == Judgment::Leak && finding.step.is_none() && !is_stepwise && !is_exhausted
     }
 
     fn findings(&self) -> Vec<Finding<'a>> {
@@ -187,8 +187,12 @@ fn conclude(measured: &Measured<'_>, loads: &[LoadStatus], run: &RunTime) -> Che
         findings.insert(0, early);
     }
     let found = residues::find(measured.residues, measured.fields, &measured.exhausted_by_faults());
-    let residues: Vec<ResidueEvidence> = found.into_iter().map(|found| found.evidence).collect();
+    let mut residues: Vec<ResidueEvidence> = found.into_iter().map(|found| found.evidence).collect();
     let worst = find_worst(&findings);
+    if worst.is_some_and(|worst| worst.step.is_some()) {
+        // These would say that the same steps are not judged.
+        residues.retain(|residue| residue.resource != Resource::Memory);
+    }
     let is_steady = worst.is_some_and(|worst| measured.is_steady_leak(worst));
     let (outcome, message, mut evidence) = match (residues.first(), worst) {
         (Some(residue), _) if residue.is_proven && !is_steady => conclude_residue(measured, residue),
@@ -279,7 +283,7 @@ fn conclude_growth(
         leak.site = worst.site.map(|site| site.name.clone());
         leak.hours_to_limit = first_limit(worst).map(|limit| limit.hours);
     }
-    if worst.judgment == Judgment::Leak && measured.skipped_pods() == 0 {
+    if worst.judgment == Judgment::Leak && worst.step.is_none() && measured.skipped_pods() == 0 {
         leak.per_request = growth_per_request(worst, findings, loads);
     }
     if matches!(worst.judgment, Judgment::Undecided | Judgment::TooShort) {

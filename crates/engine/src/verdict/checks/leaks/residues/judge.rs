@@ -34,6 +34,33 @@ pub(in super::super) fn has_suspect(ledger: &Ledger) -> bool {
         && ledger.residues.iter().any(|residue| find_amount(residue, 0.0, false).is_some())
 }
 
+/// Amount that a resource keeps gaining with faults.
+#[derive(Clone, Copy)]
+pub(in super::super) struct Step<'a> {
+    pub(in super::super) amount: f64,
+    /// Start of a sentence about it.
+    pub(in super::super) title: &'a str,
+}
+
+/// Returns the amount that the next fault, or the next cycle of faults, is likely to add. That takes three similar rises of one fault, or a
+/// rise with each of three faults.
+pub(in super::super) fn find_step<'a>(ledger: &'a Ledger, monitor: &PodLeaksMonitor) -> Option<Step<'a>> {
+    const SEVERAL: &str = "faults leave";
+    let repeated = ledger.residues.iter().filter_map(|residue| {
+        let ordinary = residue.calm.per_second(min_calm_seconds(monitor)).unwrap_or(0.0).max(0.0);
+        Some(Step { amount: find_amount(residue, ordinary, false)?, title: &residue.title })
+    });
+    let of_cycle = repeated.reduce(|one, other| {
+        let (amount, largest) = (one.amount + other.amount, if one.amount < other.amount { other } else { one });
+        Step { amount, title: if largest.amount >= 0.8 * amount { largest.title } else { SEVERAL } }
+    });
+    let mut latest: Vec<f64> = ledger.residues.iter().map(releases::kept).collect();
+    latest.sort_by(|one, other| other.total_cmp(one));
+    let of_any_fault = latest.get(REPETITIONS as usize - 1).map(|&amount| Step { amount, title: SEVERAL });
+    let steps = of_cycle.into_iter().chain(of_any_fault).filter(|step| step.amount >= ledger.noise);
+    steps.max_by(|one, other| one.amount.total_cmp(&other.amount))
+}
+
 /// Returns the most important residue of each fault. Proven ones come first, and causes before their effects. A fault of clients
 /// comes before one of the network, which also makes the clients of a load give up.
 ///

@@ -25,7 +25,7 @@ use soak_plan::{
     monitor::{ContainerReadings, MonitorObservation, Source},
 };
 
-pub(super) use judge::{describe_growing_class, find, has_suspect};
+pub(super) use judge::{Step, describe_growing_class, find, find_step, has_suspect};
 
 /// Go closes idle connections after 90 seconds, and most other runtimes release connections and threads after 60.
 const DEFAULT_CALM_TIME: Duration = Duration::from_secs(100);

@@ -13,8 +13,8 @@ use soak_analysis::load::{Point, Tally};
 use soak_api::{
     RunState,
     checkpoint::{
-        Alerts, CheckResult, Inspection, LoadStatus, MonitorStatus, Outcome, Reading, ResourceSeries, Runtime,
-        SectionKind, SectionStatus, StepState, StepStatus, Track,
+        Alerts, CheckResult, Inspection, LoadStatus, MonitorStatus, Outcome, Reading, Resource, ResourceSeries,
+        Runtime, SectionKind, SectionStatus, StepState, StepStatus, Track,
     },
 };
 use soak_plan::{
@@ -32,6 +32,7 @@ struct Soak {
     pods: Vec<Vec<Reading>>,
     runtime: Runtime,
     requests_per_second: u64,
+    memory_limit: Option<f64>,
 }
 
 /// Run that has been given a part of a soak.
@@ -100,6 +101,9 @@ impl Replay<'_> {
             let (inspection, readings) =
                 (Arc::make_mut(&mut container.inspection), Arc::make_mut(&mut container.readings));
             all.iter().filter(|reading| period.contains(&reading.at)).for_each(|it| add(it, inspection, readings));
+            if let Some(memory) = inspection.all_series.iter_mut().find(|it| it.resource == Resource::Memory) {
+                memory.limit = soak.memory_limit;
+            }
         }
         self.now = until;
         let mut phase = phase::new(&self.plan.phases[0], until);

@@ -20,6 +20,7 @@ macro_rules! judge {
 fn judge(file: &[u8]) -> CheckResult {
     let mut recording: Value = serde_json::from_reader(BufReader::new(GzDecoder::new(file))).unwrap();
     let soak = Soak {
+        memory_limit: None,
         cycles: from_value(recording["cycles"].take()).unwrap(),
         pods: vec![from_value(recording["readings"].take()).unwrap()],
         runtime: from_value(recording["runtime"].take()).unwrap(),

@@ -7,7 +7,7 @@ use fastrand::Rng;
 use serde_json::json;
 
 use super::{FAULTS, Soak, expect, searching, world};
-use soak_api::checkpoint::{Outcome, Reading, Resource, SiteChange, StepState, StepStatus};
+use soak_api::checkpoint::{Outcome, Reading, Resource, Runtime, SiteChange, StepState, StepStatus};
 
 /// Seconds between two readings, of a fault with its recovery, and of the calm times.
 const INTERVAL: i64 = 6;
@@ -303,6 +303,34 @@ fn pools_late_releases_and_steps_of_memory_succeed() {
     }
     let memory = Program::new(4).keeps(&Resource::Memory, STALL, |_| 6.0 * MIB);
     expect(&memory.soak(1).judge(&world), Outcome::Succeeded, &["leaves 6 MiB of memory", "not judged"]);
+}
+
+#[test]
+fn steps_of_memory_fail_if_few_more_would_reach_limit() {
+    let judge = |program: &Program, limit: f64, runtime, world| {
+        Soak { memory_limit: Some(limit * MIB), runtime, ..program.soak(1) }.judge(world)
+    };
+    let repeated = Program::new(5).keeps(&Resource::Memory, STALL, |_| 80.0 * MIB);
+    let sentence = "a stall of db:5432 leaves 80 MiB of memory in pod shop-0 each time, and it has reached 420 MiB of its limit of 512 MiB";
+    let worlds = [searching(), world(&json!({}))];
+    for world in &worlds {
+        let result = judge(&repeated, 512.0, Runtime::Other, world);
+        expect(&result, Outcome::Failed, &[sentence]);
+        assert_eq!(result.evidence.leak.unwrap().residues, []);
+        expect(&judge(&repeated, 512.0, Runtime::Jvm, world), Outcome::Inconclusive, &[sentence, "garbage"]);
+        expect(&judge(&repeated, 4_096.0, Runtime::Other, world), Outcome::Succeeded, &["no leak"]);
+    }
+    let each_once = (0..5).fold(Program::new(1), |it, fault| it.keeps(&Resource::Memory, fault, |_| 80.0 * MIB));
+    expect(&judge(&each_once, 512.0, Runtime::Go, &worlds[1]), Outcome::Failed, &["faults leave 80 MiB of memory"]);
+
+    let sizes: [fn(i64) -> f64; 2] =
+        [|cycle| if cycle == 0 { 400.0 } else { 0.0 }, |cycle| 240.0 * 0.4_f64.powf(cycle as f64)];
+    for size in sizes {
+        let filled = Program::new(4).keeps(&Resource::Memory, BURST, |cycle| size(cycle) * MIB);
+        expect(&judge(&filled, 512.0, Runtime::Other, &worlds[0]), Outcome::Succeeded, &["no leak"]);
+    }
+    let released = Program::new(4).borrows(&Resource::Memory, BURST, 300.0 * MIB, 60);
+    expect(&judge(&released, 512.0, Runtime::Go, &worlds[0]), Outcome::Succeeded, &["no leak"]);
 }
 
 /// `docs/development/error-rates.md` has the result of the long campaign.
