@@ -20,8 +20,10 @@ pub struct CpuSample {
     pub waited: f64,
     /// Seconds for which the CPU limit has stopped the container.
     pub throttled: f64,
-    /// Number of packets that the pod has received from the network.
+    /// Number of packets that the pod has received from the network, except the replies to its failed attempts to connect.
     pub packets: f64,
+    /// Number of those attempts.
+    pub failed_connects: f64,
 }
 
 impl CpuSample {
@@ -35,6 +37,7 @@ impl CpuSample {
             waited: sum.waited + next.waited,
             throttled: sum.throttled + next.throttled,
             packets: sum.packets + next.packets,
+            failed_connects: sum.failed_connects + next.failed_connects,
         };
         samples.copied().reduce(add).filter(|sum| sum.seconds > 0.0)
     }
@@ -48,7 +51,7 @@ impl CpuSample {
     pub fn is_valid(&self) -> bool {
         let are_times =
             0 <= self.from && self.from <= self.until && DateTime::from_timestamp_millis(self.until).is_some();
-        let amounts = [self.seconds, self.used, self.waited, self.throttled, self.packets];
+        let amounts = [self.seconds, self.used, self.waited, self.throttled, self.packets, self.failed_connects];
         are_times && self.seconds >= 0.001 && amounts.iter().all(|amount| (0.0..1e12).contains(amount))
     }
 }
@@ -174,10 +177,10 @@ pub enum IdleState {
     /// The inspector has no sample of that time.
     #[default]
     Unmeasured,
-    /// The container is busy, but other clients can be the cause.
-    HasTraffic,
     /// The container has come to rest.
     Resting,
+    /// The container is busy, but other clients or a queue can be the cause.
+    HasTraffic,
     /// The container is busy all the time.
     Spinning,
 }
@@ -196,6 +199,8 @@ pub struct IdleCpu {
     pub limit: Option<f64>,
     /// Length of the pause in seconds.
     pub seconds: f64,
+    /// Number of attempts to connect that have failed per second.
+    pub failed_connects: f64,
 }
 
 /// Time in which a container had more work than it could do.

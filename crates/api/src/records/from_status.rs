@@ -274,7 +274,7 @@ impl SummaryRecord {
             success_rate: status.success,
             role_swaps: status.role_swaps,
             checks: status.check_results().to_vec(),
-            not_tested: status.not_tested.clone(),
+            not_tested: status.omissions(),
             metrics: status.metrics.iter().filter_map(metric_summary).chain(latencies).collect(),
             history: status.history.clone(),
             loads,

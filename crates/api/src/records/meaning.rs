@@ -3,7 +3,7 @@
 use super::LoadRecord;
 use crate::{
     MetricName, RunState,
-    checkpoint::{CheckResult, RunPhase},
+    checkpoint::{CheckResult, IdleCpu, IdleState, RunPhase},
     spec::{criteria::Statistic, monitor::MonitorKind},
 };
 
@@ -30,7 +30,16 @@ impl RunState {
         let loads: Vec<LoadRecord> = self.loads.iter().map(LoadRecord::for_summary).collect();
         let has_fault = !self.history.faults.is_empty() || self.tested_faults.values().any(|cycles| *cycles > 0);
         let missing = find_untested(&loads.iter().collect::<Vec<_>>(), has_fault, self.check_results());
-        [missing, self.not_tested.clone()].concat()
+        [missing, self.omissions()].concat()
+    }
+
+    /// Returns the parts of a soak that the spec leaves out, and those that the run couldn't judge, each with its reason.
+    pub fn omissions(&self) -> Vec<String> {
+        let pauses = self.monitors().iter().filter_map(|monitor| monitor.idle.as_ref());
+        let busy = pauses.filter(|idle| idle.state == IdleState::HasTraffic).map(|IdleCpu { pod, .. }| {
+            format!("whether pod {pod} spins (because it stayed busy without requests, but had other traffic)")
+        });
+        busy.chain(self.not_tested.iter().cloned()).collect()
     }
 }
 

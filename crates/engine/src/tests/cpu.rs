@@ -23,10 +23,11 @@ struct Pod {
     price: f64,
     waiting: f64,
     packets: f64,
+    failed_connects: f64,
 }
 
 const fn using(cores: f64) -> Pod {
-    Pod { cores, price: 0.0, waiting: 0.0, packets: 0.0 }
+    Pod { cores, price: 0.0, waiting: 0.0, packets: 0.0, failed_connects: 0.0 }
 }
 
 /// Run with two pods, of which one is inspected.
@@ -36,6 +37,8 @@ struct Shop {
     limit: Option<f64>,
     /// Seconds between two samples.
     interval: u8,
+    /// Whether a second inspected pod uses no CPU.
+    has_resting_pod: bool,
 }
 
 fn spec(phases: &Value, checks: &Value) -> Value {
@@ -48,7 +51,13 @@ fn spec(phases: &Value, checks: &Value) -> Value {
 
 impl Shop {
     fn new(spec: Value) -> Self {
-        Self { world: World::new(spec), readings: Readings::default(), limit: None, interval: 5 }
+        Self {
+            world: World::new(spec),
+            readings: Readings::default(),
+            limit: None,
+            interval: 5,
+            has_resting_pod: false,
+        }
     }
 
     fn sample(&mut self, pod: Pod, image: &str) {
@@ -57,7 +66,18 @@ impl Shop {
         let (from, used) = (until - 1_000 * i64::from(self.interval), seconds * pod.cores);
         if now.timestamp() % i64::from(self.interval) == 0 {
             let (waited, packets) = (seconds * pod.waiting, seconds * pod.packets);
-            self.readings.add_cpu(CpuSample { from, until, seconds, used, waited, throttled: 0.0, packets });
+            let failed_connects = seconds * pod.failed_connects;
+            let throttled = 0.0;
+            self.readings.add_cpu(CpuSample {
+                from,
+                until,
+                seconds,
+                used,
+                waited,
+                throttled,
+                packets,
+                failed_connects,
+            });
             let function = |name: &str, cores: f64| FunctionTime {
                 function: name.into(),
                 file: "shop.go".into(),
@@ -80,6 +100,13 @@ impl Shop {
         let readings = Arc::new(self.readings.clone());
         observation.inspections.readings =
             vec![ContainerReadings { inspection: inspection.into(), readings, have_ended: false }];
+        if self.has_resting_pod {
+            let mut readings = Readings::default();
+            readings.add_cpu(CpuSample { from, until, seconds, ..CpuSample::default() });
+            let (inspection, readings) =
+                (Inspection { pod: "shop-1".into(), ..Inspection::default() }.into(), readings.into());
+            observation.inspections.readings.push(ContainerReadings { inspection, readings, have_ended: false });
+        }
     }
 
     /// Runs to the end. `behave` gets the name of the phase, and its age in seconds.
@@ -221,7 +248,8 @@ fn starved() -> Pod {
 
 #[test]
 fn container_that_stays_busy_without_requests_spins() {
-    let cases: [(Option<f64>, PodByAge, &str); 4] = [
+    let cases: [(Option<f64>, PodByAge, &str); 5] = [
+        (None, |_| Pod { failed_connects: 900.0, ..using(0.98) }, "and fails to connect 900 times per second"),
         (None, |_| using(0.98), "pod shop-0 spins: after 60 s without requests, it still uses 98 % of a CPU core"),
         (Some(0.2), |_| using(0.2), "100 % of its CPU limit"),
         (None, |_| Pod { waiting: 0.7, ..using(0.3) }, "30 % of a CPU core"),
@@ -247,6 +275,19 @@ fn compiler_and_other_traffic_are_no_spin() {
         let (CheckResult { status, .. }, seconds) = pause(None, behave);
         assert!(status.outcome == Outcome::Succeeded && status.message.contains(expected), "{status:?}");
         assert!(seconds <= max_seconds, "{expected}: {seconds}");
+    }
+}
+
+#[test]
+fn verdict_names_busy_pod_with_traffic_although_another_one_rests() {
+    let phases = json!([{"name": "pause", "steps": [
+        {"name": "serve", "sleep": {"duration": "60s"}},
+        {"name": "pause", "sleep": {"duration": "20s", "pauseLoads": true}},
+    ]}]);
+    for (pod, is_named) in [(Pod { packets: 400.0, ..using(0.9) }, true), (using(0.01), false)] {
+        let status = Shop { has_resting_pod: true, ..Shop::new(spec(&phases, &json!([]))) }.run(false, |_, _| pod);
+        assert_eq!(result(&status, "pods/cpu").status.outcome, Outcome::Succeeded);
+        assert_eq!(status.omissions().iter().any(|it| it.starts_with("whether pod shop-0 spins")), is_named);
     }
 }
 

@@ -118,7 +118,7 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
             }
         });
     let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
-    let message = match &plan.criteria.not_tested[..] {
+    let message = match &status.omissions()[..] {
         [] => message,
         parts => format!("{message}; not tested: {}", parts.join(", ")),
     };

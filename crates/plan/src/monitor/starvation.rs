@@ -13,7 +13,7 @@ const MIN_WAITED: f64 = 0.5;
 
 /// Returns the starvation that a sample shows.
 pub fn find(pod: &str, sample: &CpuSample) -> Option<Starvation> {
-    let CpuSample { from, until, seconds, used, waited, throttled, packets: _ } = *sample;
+    let CpuSample { from, until, seconds, used, waited, throttled, .. } = *sample;
     let is_throttled = throttled >= MIN_THROTTLED * seconds;
     if !is_throttled && (waited < MIN_WAITED * seconds || waited < used) {
         return None;
@@ -56,7 +56,7 @@ mod tests {
             used,
             waited,
             throttled,
-            packets: 0.0,
+            ..CpuSample::default()
         }
     }
 

@@ -6,7 +6,10 @@ use std::{collections::BTreeMap, fs, path::PathBuf, time::Instant};
 
 use chrono::Utc;
 
-use super::kernel::{MAX_THREADS, read_cgroup};
+use super::{
+    kernel::{MAX_THREADS, read_cgroup},
+    packets::Packets,
+};
 use crate::ephemeral::target::Process;
 use soak_api::checkpoint::CpuSample;
 
@@ -18,7 +21,7 @@ struct Counters {
     at: Instant,
     used: f64,
     throttled: f64,
-    packets: f64,
+    packets: Packets,
     /// Seconds for which each thread has waited.
     waited: BTreeMap<PathBuf, f64>,
 }
@@ -35,7 +38,7 @@ impl Counters {
             at: Instant::now(),
             used: processes.iter().filter_map(Process::cpu_time).map(|time| time.as_secs_f64()).sum(),
             throttled: processes.first().and_then(throttled_seconds).unwrap_or(0.0),
-            packets: received_packets(&fs::read_to_string("/proc/net/dev").unwrap_or_default()),
+            packets: Packets::read(),
             waited: waited.collect(),
         }
     }
@@ -48,12 +51,6 @@ fn throttled_seconds(process: &Process) -> Option<f64> {
         Some(count / per_second)
     };
     [("cpu.stat", "throttled_usec ", 1e6), ("cpu/cpu.stat", "throttled_time ", 1e9)].into_iter().find_map(read)
-}
-
-/// Returns the packets of all interfaces but loopback, which has the requests of the inspector.
-fn received_packets(table: &str) -> f64 {
-    let interfaces = table.lines().filter_map(|line| line.split_once(':')).filter(|(name, _)| name.trim() != "lo");
-    interfaces.filter_map(|(_, counts)| counts.split_whitespace().nth(1)?.parse::<f64>().ok()).sum()
 }
 
 /// Sum of the CPU time since the last sample.
@@ -73,7 +70,9 @@ impl Meter {
             self.sum.used += (now.used - last.used).max(0.0);
             self.sum.waited += waited.sum::<f64>().max(0.0);
             self.sum.throttled += (now.throttled - last.throttled).max(0.0);
-            self.sum.packets += (now.packets - last.packets).max(0.0);
+            let packets = now.packets.since(last.packets);
+            self.sum.packets += packets.with_work();
+            self.sum.failed_connects += packets.failed_connects;
         } else {
             self.sum.from = Utc::now().timestamp_millis();
         }
@@ -99,13 +98,6 @@ impl Meter {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn loopback_is_no_traffic() {
-        let table =
-            "Inter-|   Receive\n face |bytes packets errs\n    lo: 900 70 0\n  eth0:12345678901 12 0\n  net1: 80 3 0\n";
-        assert_eq!(received_packets(table).to_string(), "15");
-    }
 
     #[test]
     fn work_is_counted_unless_it_is_skipped() {

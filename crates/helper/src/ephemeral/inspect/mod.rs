@@ -10,6 +10,7 @@ mod descriptors;
 mod gauges;
 mod http;
 mod kernel;
+mod packets;
 mod protocol;
 mod runtimes;
 mod schedule;

@@ -27,6 +27,8 @@ const MAX_WAITING: f64 = 0.25;
 const STARVED_WINDOW: TimeDelta = TimeDelta::seconds(20);
 /// Number of packets per second that probes and scrapes don't exceed.
 const MAX_PACKETS: f64 = 25.0;
+/// Number of failed attempts to connect per second that a sentence names as the cause of a spin.
+const MIN_RECONNECTS: f64 = 10.0;
 
 /// Judges the containers at the end of a pause. Returns whether the pause must continue, because one is still busy.
 pub(crate) fn prolongs_pause(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) -> bool {
@@ -64,17 +66,19 @@ fn judge(container: &ContainerReadings, since: DateTime<Utc>, now: DateTime<Utc>
     let window_start = samples.clone().next_back().map_or(start, |it| it.until - STARVED_WINDOW.num_milliseconds());
     let window = CpuSample::sum(samples.clone().filter(|sample| sample.until > window_start));
     let resting = conclusive.rev().chain(window).find(|sample| !is_busy(sample, limit));
-    let (state, cores) = match (resting, CpuSample::sum(samples)) {
-        (Some(sample), _) => (IdleState::Resting, sample.cores()),
-        (None, Some(all)) if all.packets > MAX_PACKETS * all.seconds => (IdleState::HasTraffic, all.cores()),
-        (None, Some(all)) => (IdleState::Spinning, all.cores()),
-        (None, None) => (IdleState::Unmeasured, 0.0),
+    let all = CpuSample::sum(samples);
+    let state = match (resting, all) {
+        (Some(_), _) => IdleState::Resting,
+        (None, Some(all)) if all.packets > MAX_PACKETS * all.seconds => IdleState::HasTraffic,
+        (None, Some(_)) => IdleState::Spinning,
+        (None, None) => IdleState::Unmeasured,
     };
     IdleCpu {
         pod: container.inspection.pod.clone(),
         state,
-        cores,
+        cores: resting.or(all).map_or(0.0, |sample| sample.cores()),
         limit,
+        failed_connects: all.map_or(0.0, |all| (all.failed_connects / all.seconds).floor()),
         seconds: (now - since).as_seconds_f64().round(),
     }
 }
@@ -90,16 +94,24 @@ pub(crate) fn evaluate(status: &RunState) -> impl Iterator<Item = CheckResult> {
     status.monitors().iter().filter_map(|monitor| Some(conclude(monitor, monitor.idle.as_ref()?)))
 }
 
-fn conclude(monitor: &MonitorStatus, IdleCpu { pod, state, cores, limit, seconds }: &IdleCpu) -> CheckResult {
+fn conclude(monitor: &MonitorStatus, idle: &IdleCpu) -> CheckResult {
+    let IdleCpu { pod, state, cores, limit, seconds, failed_connects } = idle;
     let usage = match limit.filter(|limit| *limit < 1.0) {
         Some(limit) => format!("{} of its CPU limit", format::value((cores / limit).min(1.0), "%")),
         None => format!("{} of a CPU core", format::value((cores * 1e3).round() / 1e3, "%")),
     };
     let (outcome, message) = match state {
-        IdleState::Spinning => (
-            Outcome::Failed,
-            format!("pod {pod} spins: after {} without requests, it still uses {usage}", format::duration(*seconds)),
-        ),
+        IdleState::Spinning => {
+            let mut message = format!(
+                "pod {pod} spins: after {} without requests, it still uses {usage}",
+                format::duration(*seconds)
+            );
+            if *failed_connects >= MIN_RECONNECTS {
+                let rate = format::number(*failed_connects);
+                message = format!("{message}, and fails to connect {rate} times per second; add a backoff");
+            }
+            (Outcome::Failed, message)
+        }
         IdleState::Resting => (Outcome::Succeeded, format!("without requests, pod {pod} uses {usage}")),
         IdleState::HasTraffic => {
             (Outcome::Succeeded, format!("pod {pod} uses {usage}, but has other traffic, so a spin was not tested"))
