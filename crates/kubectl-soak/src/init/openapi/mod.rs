@@ -4,6 +4,7 @@
 //! are nearly the same in all versions. Only [`source`] uses files and the cluster.
 
 mod document;
+mod harm;
 mod operation;
 pub(super) mod source;
 #[cfg(test)]

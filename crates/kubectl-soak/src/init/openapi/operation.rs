@@ -8,7 +8,7 @@ use serde_json::Value;
 use strum::VariantArray;
 
 use super::{
-    Document, Wishes,
+    Document, Wishes, harm,
     values::{Chosen, Search},
 };
 use crate::init::requests::{Expectation, HttpRequest, Requests, UNSAFE_IN_URL, Varying};
@@ -189,6 +189,9 @@ impl<'a> Operation<'a> {
     fn draft(&self) -> Result<Draft, String> {
         if !self.wishes.methods.contains(&self.method) {
             return Err("--methods doesn't name the method".into());
+        }
+        if let Some(reason) = harm::find(self.path, self.fields) {
+            return Err(reason.into());
         }
         if self.is_stream() {
             return Err("the response is a stream without an end".into());

@@ -197,3 +197,15 @@ fn paths_can_be_repeated_and_vary() {
     assert_eq!(http["variables"], json!([{"name": "n", "counter": 1}, {"name": "uuid", "uuid": true}]));
     assert!(http["requests"][0]["allowClientErrors"] == true && http["requests"][2].get("allowClientErrors").is_none());
 }
+
+#[test]
+fn operations_that_end_session_or_process_are_listed_and_not_sent() {
+    let stop = json!({"get": {"summary": "Stops the process"}});
+    let document = with_paths(json!({"/items": {"get": {}}, "/logout": {"get": {}}, "/bye": stop}));
+    let (http, hints) = load(&document, &shape());
+    assert_eq!(urls(&http), ["/items"]);
+    assert!(hints.contains("leaves out GET /logout, because it seems to end the session"), "{hints}");
+    assert!(hints.contains("leaves out GET /bye, because it seems to end the process"), "{hints}");
+    let (http, _) = load(&document, &Shape { path: vec!["/logout".into()], ..shape() });
+    assert_eq!(urls(&http), ["/logout", "/items"]);
+}
