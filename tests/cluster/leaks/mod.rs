@@ -71,11 +71,7 @@ async fn leaking_function_is_named_after_crash_of_operator() {
     let spec = json!({
         // Without a limit, a stall of one second leaves 100 idle connections, which look like a leak in a run this short.
         "loads": [{"name": "shop", "rate": 200, "http": {"requests": requests, "maxInFlight": 16}}],
-        "phases": [{"name": "serve", "steps": [
-            {"name": "serve", "sleep": {"duration": "55s"}},
-            // However late the second operator resumes the run, it has this time to read the logs of the inspectors.
-            {"name": "resumed", "sleep": {"duration": "15s"}},
-        ]}],
+        "phases": [{"name": "serve", "steps": [{"name": "serve", "sleep": {"duration": "70s"}}]}],
         "monitors": [monitor("leaking", "goroutine"), monitor("healthy", "none")],
         "criteria": {"checks": [{"name": "carts", "metric": "monitors.healthy.gauges.shop_open_carts", "statistic": "Max", "max": 3}]},
     });
