@@ -2272,6 +2272,24 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        owner:
+                          description: Workload that the pods must also belong to. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
                           properties:
@@ -4229,6 +4247,24 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        owner:
+                          description: Workload that the pods must also belong to. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         policy:
                           default: Record
                           description: 'Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own `alerts`.'
@@ -4342,6 +4378,24 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        owner:
+                          description: Workload that the pods must also belong to. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         pprofPort:
                           description: Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
                           maximum: 65535.0
@@ -4449,6 +4503,24 @@ spec:
                               maxItems: 8
                               type: array
                           type: object
+                        owner:
+                          description: Workload that the pods must also belong to. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         patterns:
                           description: Regular expressions, such as `panic` or `(?i)data race`. A line matches if it contains a match of one of them.
                           items:
@@ -4519,6 +4591,24 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        owner:
+                          description: Workload that the pods must also belong to. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
                           properties:

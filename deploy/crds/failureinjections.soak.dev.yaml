@@ -578,6 +578,24 @@ spec:
                           - Oldest
                           nullable: true
                           type: string
+                        owner:
+                          description: Workload that the objects must also belong to, so that the fault spares other pods with the same labels. Defaults to any.
+                          nullable: true
+                          properties:
+                            kind:
+                              description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         percent:
                           description: Percentage of the matching objects to select at random, from 1 to 100. The number of objects is rounded up.
                           maximum: 100.0
@@ -2036,6 +2054,21 @@ spec:
                           - Oldest
                           nullable: true
                           type: string
+                        owner:
+                          nullable: true
+                          properties:
+                            kind:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            name:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
                         percent:
                           maximum: 100.0
                           minimum: 1.0
@@ -2928,6 +2961,24 @@ spec:
                     - Oldest
                     nullable: true
                     type: string
+                  owner:
+                    description: Workload that the objects must also belong to, so that the fault spares other pods with the same labels. Defaults to any.
+                    nullable: true
+                    properties:
+                      kind:
+                        description: Kind of the workload, such as `Deployment` or `StatefulSet`.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the workload.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                    required:
+                    - kind
+                    - name
+                    type: object
                   percent:
                     description: Percentage of the matching objects to select at random, from 1 to 100. The number of objects is rounded up.
                     maximum: 100.0
@@ -3465,13 +3516,18 @@ spec:
                             type: string
                           type: array
                         proxy:
-                          description: Name of the container of a service mesh that has opened the connections to these peers.
+                          description: Name of the container of a service mesh that has opened the connections to these peers, or has accepted the clients.
                           nullable: true
                           type: string
                         replacedPeer:
                           description: Peer whose pod was replaced by one with another address, to which the fault didn't apply.
                           nullable: true
                           type: string
+                        responses:
+                          description: Number of these clients that got a response which a proxy doesn't give by itself.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
                         stressorKills:
                           description: Number of times that the kernel has killed the process of the fault instead.
                           minimum: 0.0
@@ -3644,6 +3700,7 @@ spec:
                 - NoPeer
                 - PeerReplaced
                 - TargetLost
+                - Proxied
                 nullable: true
                 type: string
               target:

@@ -4,10 +4,10 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use k8s_openapi::api::core::v1::Pod;
-use soak_api::names::label;
-
-/// Containers that service meshes add.
-const PROXIES: [&str; 4] = ["istio-proxy", "linkerd-proxy", "consul-dataplane", "kuma-sidecar"];
+use soak_api::{
+    mesh::{self, PROXIES},
+    names::label,
+};
 
 /// Writes the names of the containers to an annotation of a pod or a pod template.
 pub(crate) fn annotate(pod: &mut Value) {
@@ -44,9 +44,7 @@ pub(crate) fn application(pod: &Pod) -> Option<&str> {
 
 /// Returns the container with the proxy of a service mesh.
 pub(crate) fn proxy(pod: &Pod) -> Option<&str> {
-    let spec = pod.spec.as_ref()?;
-    let mut names = spec.containers.iter().chain(spec.init_containers.iter().flatten()).map(|it| it.name.as_str());
-    names.find(|name| PROXIES.contains(name))
+    mesh::proxy(pod.spec.as_ref()?)
 }
 
 /// Returns the [`application`] among the names of the containers of a pod.

@@ -12,6 +12,7 @@ pub mod checkpoint;
 pub mod duration;
 pub mod format;
 pub mod limits;
+pub mod mesh;
 mod metric_name;
 pub mod names;
 pub mod outages;

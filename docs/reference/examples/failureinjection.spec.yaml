@@ -13,6 +13,7 @@ spec:
     # apiVersion and kind are only for delete, scale and patch
     namespace: shop
     selector: {matchLabels: {app: etcd}}         # or the name of one object
+    owner: {kind: StatefulSet, name: etcd}
     filter: object.status.phase == 'Running'
     probe:                                       # selects the pod that responds that it is the leader
       method: POST

@@ -5,6 +5,7 @@ monitors:
     podHealth:
       namespace: shop
       selector: {matchLabels: {app: shop}}
+      owner: {kind: Deployment, name: shop}
       policy: FailCycle                          # of the default alerts
   - name: usage
     cluster: primary
@@ -12,6 +13,7 @@ monitors:
     podUsage:                                    # without Prometheus
       namespace: shop
       selector: {matchLabels: {app: shop}}
+      owner: {kind: Deployment, name: shop}
     alerts:
       - name: MemoryNearLimit
         when: has(usage.memory) && has(usage.memoryLimit) && usage.memory > 0.9 * usage.memoryLimit
@@ -20,6 +22,7 @@ monitors:
     podLeaks:
       namespace: shop
       selector: {matchLabels: {app: shop}}
+      owner: {kind: Deployment, name: shop}
       container: web
       forceCollections: true
       profileCpu: true
@@ -65,6 +68,7 @@ monitors:
     podLogs:
       namespace: shop
       selector: {matchLabels: {app: shop}}
+      owner: {kind: Deployment, name: shop}
       container: web
       patterns: ['^panic:', DATA RACE]
       ignore: [recovered]

@@ -101,7 +101,7 @@ spec:
   monitors:
     - {name: pods, podHealth: {policy: FailCycle}}
   evidence:
-    pods: [{cluster: primary, namespace: shop, selector: {matchLabels: {app: shop}}}]
+    pods: [{cluster: primary, namespace: shop, selector: {matchLabels: {app: shop}}, owner: {kind: Deployment, name: shop}}]
     redact: [{secretName: database}]
   snapshots:
     - {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}

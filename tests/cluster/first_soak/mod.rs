@@ -2,6 +2,7 @@
 
 mod evidence;
 mod options;
+mod owners;
 mod roles;
 
 use std::{fs, path::PathBuf};

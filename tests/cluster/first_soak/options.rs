@@ -1,11 +1,11 @@
 //! Options of `init` for a release and for the description of an API.
 
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use kube::Api;
 use serde_json::{Value, json};
 
 use super::{allow_faults, apply_all, create_secret, directory, soak, workload};
-use crate::support::{Namespace, Operator, is_running, operator_image, phase, watch_until};
+use crate::support::{Namespace, Operator, is_running, operator_image, phase, plugin, watch_until};
 use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
@@ -39,6 +39,38 @@ async fn aborted_release_leaves_old_image_although_operator_has_crashed() {
         set.status.as_ref().is_some_and(|it| it.ready_replicas == Some(1) && it.updated_replicas == Some(1))
     };
     assert!(watch_until(sets, "db", is_back).await.is_ok());
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn scheduled_release_changes_nothing_after_next_release() {
+    let namespace = Namespace::create("stale-release").await;
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &["--helper-image", &operator_image()]);
+    create_secret(&namespace).await;
+    allow_faults(&namespace).await;
+    let mut shop = workload("Deployment", "shop", "trap exit TERM; sleep 999 & wait");
+    namespace.apply(shop.clone()).await;
+    let (manifests, _) =
+        soak(&namespace, &["init", "deploy/shop", "--new-image=localhost/shop:2", "--schedule=0 2 29 2 *"]);
+    let spec = apply_all(&namespace, &manifests).await.pop().unwrap()["spec"]["runTemplate"]["spec"].take();
+    namespace.create_run("current", spec.clone()).await;
+    namespace
+        .wait_until("current", "passed its setup", |run| {
+            run.status.as_ref().is_some_and(|it| it.phase == RunPhase::Running)
+        })
+        .await;
+    namespace.patch_run("current", json!({"abort": true})).await;
+    namespace.wait_until_finished("current").await;
+
+    shop["spec"]["template"]["spec"]["containers"][0]["image"] = "localhost/shop:3".into();
+    let generation = namespace.apply(shop).await["metadata"]["generation"].as_i64();
+    namespace.create_run("stale", spec).await;
+    namespace.wait_until_finished("stale").await;
+    let output = plugin(&namespace, &["wait", "stale"]);
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(4) && message.contains("has the image localhost/shop:3 now"), "{message}");
+    let deployments = Api::<Deployment>::namespaced(namespace.client.clone(), &namespace.name);
+    assert_eq!(deployments.get("shop").await.unwrap().metadata.generation, generation);
     namespace.delete().await;
 }
 

@@ -8,13 +8,12 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, LogParams},
-    core::SelectorExt,
 };
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinHandle, time::timeout};
 
 use super::{DistinctLines, Kept, MAX_PODS, SystemPods, current, describe_pod, is_of_system, previous, secret_names};
-use soak_api::{records::PodContainerRecord, spec::selector::Selector};
+use soak_api::{records::PodContainerRecord, spec::owner::PodFilter};
 use soak_limits::{clock, fair, memory::CacheMemory};
 use soak_net::cluster::{
     Cluster,
@@ -32,7 +31,7 @@ pub struct Selection {
     pub client: Client,
     /// Valid name of a namespace.
     pub namespace: String,
-    pub selector: Selector,
+    pub filter: PodFilter,
 }
 
 /// Task that keeps the evidence of one selection. Dropping this value stops it.
@@ -100,7 +99,7 @@ impl Shared {
         let mut followers = FuturesUnordered::new();
         while let Ok(pods) = listing.objects() {
             for pod in pods.into_iter().flatten() {
-                let is_selected = self.selection.selector.matches(pod.labels()) && is_of_system(&pod);
+                let is_selected = self.selection.filter.matches(&pod.metadata) && is_of_system(&pod);
                 let is_terminating = pod.metadata.deletion_timestamp.is_some();
                 if is_selected && is_terminating && seen.len() < MAX_PODS && seen.insert(uid(&*pod).to_owned()) {
                     followers.push(self.follow(pod));

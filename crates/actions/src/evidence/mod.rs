@@ -72,13 +72,13 @@ pub struct SystemPods {
 
 impl SystemPods {
     /// Lists the pods.
-    pub async fn list(Selection { client, namespace, selector }: &Selection) -> Result<Self, ApiFailure> {
+    pub async fn list(Selection { client, namespace, filter }: &Selection) -> Result<Self, ApiFailure> {
         let api = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
-        let mut pages = Pages::new(&api, ListParams::default().labels_from(selector), MAX_LISTED.0);
+        let mut pages = Pages::new(&api, ListParams::default().labels_from(&filter.selector), MAX_LISTED.0);
         let mut pods: Vec<DynamicObject> = Vec::new();
         while let Some(page) = pages.next().await? {
             pods.extend(page);
-            pods.retain(is_of_system);
+            pods.retain(|pod| filter.matches(&pod.metadata) && is_of_system(pod));
             pods.sort_by_key(|pod| {
                 (is_ready(pod) && containers(pod).into_iter().all(is_healthy), Reverse(pod.creation_timestamp()))
             });

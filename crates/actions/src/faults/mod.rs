@@ -175,7 +175,7 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
             mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await
         }
         RevertAction::Restore { manifest } => mechanisms::restore::revert(ctx, entry, manifest).await,
-        RevertAction::Created(object) => match mechanisms::dose::collect(ctx, object).await {
+        RevertAction::Created(object) => match mechanisms::dose::collect(ctx, &entry.target, object).await {
             Some(observation) => observation,
             None => mechanisms::created::revert(ctx, object).await,
         },

@@ -150,6 +150,7 @@ impl Candidates {
         let has_valid_name = |object: &DynamicObject| object.meta().name.as_deref().is_some_and(is_path_segment);
         objects.retain(|object| object.meta().deletion_timestamp.is_none() && has_valid_name(object));
         objects.retain(|object| plan.kind != "Pod" || !object.labels().contains_key(label::WORKER));
+        objects.retain(|object| plan.owner.as_ref().is_none_or(|owner| owner.owns(object.meta())));
         for object in &mut objects {
             normalize(object, plan);
         }
@@ -240,6 +241,7 @@ fn describe_no_match(ctx: &FaultContext<'_>, plan: &TargetPlan, object: &ObjectR
     };
     for (field, condition) in [
         ("selector", plan.selector.as_ref().map(ToString::to_string)),
+        ("owner", plan.owner.as_ref().map(|owner| format!("{} {}", owner.kind, owner.name))),
         ("filter", plan.filter.as_ref().map(|it| it.source().to_owned())),
         ("probe", plan.probe.as_ref().map(|it| it.success_condition.source().to_owned())),
     ] {

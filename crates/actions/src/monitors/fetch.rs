@@ -28,6 +28,7 @@ use soak_api::{
     spec::{
         connection::Connection,
         monitor::{HttpMonitor, PodHealthMonitor, PodLeaksMonitor, PodLogsMonitor, PodUsageMonitor, PromqlMonitor},
+        owner::PodFilter,
         selector::{self, Selector},
     },
 };
@@ -142,13 +143,13 @@ impl Fetcher {
                 let subjects = |objects: &[_]| to_subjects(it.name.as_deref(), &selector, objects);
                 Ok(objects.map(|(cluster_name, objects)| with_cluster(&cluster_name, subjects(&objects))))
             }
-            Source::PodHealth(PodHealthMonitor { namespace, selector, policy: _ }) => {
+            Source::PodHealth(PodHealthMonitor { namespace, selector, owner, policy: _ }) => {
                 let objects = self.list_objects("v1", "Pod", namespace.as_deref()).await;
                 let objects = objects.inspect_err(|_| self.recent.record_failure())?;
-                let selector = selector::parse(&selector)?;
+                let filter = PodFilter::parse(&selector, owner.as_ref())?;
                 Ok(objects.map(|(cluster_name, objects)| {
                     let since = self.recent.advance(clock::now());
-                    let selected = objects.iter().filter(|object| selector.matches(object.labels()));
+                    let selected = objects.iter().filter(|pod| filter.matches(&pod.metadata));
                     with_cluster(&cluster_name, selected.map(|pod| pods::subject(pod, since)).collect())
                 }))
             }
@@ -207,9 +208,9 @@ impl Fetcher {
         let Some((cluster_name, objects)) = self.list_objects("v1", "Pod", it.namespace.as_deref()).await? else {
             return Ok(None);
         };
-        let selector = selector::parse(&it.selector)?;
+        let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
         let mut pods = objects;
-        pods.retain(|pod| selector.matches(pod.labels()) && usage::is_running(pod));
+        pods.retain(|pod| filter.matches(&pod.metadata) && usage::is_running(pod));
         let MonitorCluster { name, connection } = self.cluster.borrow().clone();
         let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
         let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
@@ -220,7 +221,7 @@ impl Fetcher {
         let found = if pods.is_empty() || pods.len() > MAX_SUBJECTS {
             HashMap::new()
         } else {
-            usage::fetch(&client, &kinds, (namespace, &selector), &pods).await?
+            usage::fetch(&client, &kinds, (namespace, &filter.selector), &pods).await?
         };
         let subjects = pods.iter().map(|pod| usage::subject(pod, found.get(uid(&**pod)))).collect();
         Ok(Some(with_cluster(&cluster_name, subjects)))
@@ -255,9 +256,9 @@ impl Fetcher {
         let Some((cluster_name, mut pods)) = self.list_objects("v1", "Pod", it.namespace.as_deref()).await? else {
             return Ok(None);
         };
-        let selector = selector::parse(&it.selector)?;
+        let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
         // The logs of workers quote the errors of the system.
-        pods.retain(|pod| selector.matches(pod.labels()) && !pod.labels().contains_key(label::WORKER));
+        pods.retain(|pod| filter.matches(&pod.metadata) && !pod.labels().contains_key(label::WORKER));
         let MonitorCluster { name, connection } = self.cluster.borrow().clone();
         let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
         let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     connection::NamedSecret,
+    owner::Owner,
     selector::{self, LabelSelector},
 };
 
@@ -36,6 +37,8 @@ pub struct PodSelection {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+    /// Workload that the pods must also belong to. Defaults to any.
+    pub owner: Option<Owner>,
 }
 
 /// Selection of objects of one kind for snapshots.

@@ -13,6 +13,7 @@ pub mod load;
 pub mod monitor;
 pub mod notifications;
 pub mod object_store;
+pub mod owner;
 pub mod phase;
 pub mod selector;
 pub mod soakrun;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     criteria::Outside,
+    owner::Owner,
     selector,
     step::{HttpService, MAX_EXPRESSION_BYTES},
 };
@@ -135,6 +136,9 @@ pub struct PodHealthMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+    /// Workload that the pods must also belong to. Defaults to any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
     /// Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
     /// `alerts`.
     #[serde(default)]
@@ -153,6 +157,9 @@ pub struct PodUsageMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+    /// Workload that the pods must also belong to. Defaults to any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
 }
 
 /// Monitor that finds leaks in pods, and names their sites.
@@ -167,6 +174,8 @@ pub struct PodLeaksMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+    /// Workload that the pods must also belong to. Defaults to any.
+    pub owner: Option<Owner>,
     /// Name of the container that is inspected. Defaults to the one that `kubectl exec` would choose, but no proxy of a service mesh.
     #[schemars(length(max = 1024))]
     pub container: Option<String>,
@@ -233,6 +242,8 @@ pub struct PodLogsMonitor {
     #[serde(default, skip_serializing_if = "selector::is_empty")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: LabelSelector,
+    /// Workload that the pods must also belong to. Defaults to any.
+    pub owner: Option<Owner>,
     /// Name of the container whose log is read. Defaults to all containers.
     #[schemars(length(max = 1024))]
     pub container: Option<String>,

@@ -236,12 +236,14 @@ pub struct FaultFigures {
     /// Peers whose packets a `network` fault has affected, such as `db:5432`. At most 16.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<String>,
-    /// Name of the container of a service mesh that has opened the connections to these peers.
+    /// Name of the container of a service mesh that has opened the connections to these peers, or has accepted the clients.
     pub proxy: Option<String>,
     /// Peer whose pod was replaced by one with another address, to which the fault didn't apply.
     pub replaced_peer: Option<String>,
     /// Number of clients of a `clients` fault whose connection the target has accepted. Without any, the fault had no effect.
     pub clients: Option<u64>,
+    /// Number of these clients that got a response which a proxy doesn't give by itself.
+    pub responses: Option<u64>,
     /// Reason why the last of the other clients has not arrived.
     pub error: Option<String>,
     /// Number of bytes that a `volumeFill` fault has used.
@@ -301,6 +303,7 @@ impl FaultFigures {
             proxy: self.proxy.clone().or_else(|| other.proxy.clone()),
             replaced_peer: self.replaced_peer.clone().or_else(|| other.replaced_peer.clone()),
             clients: sum(|it| it.clients),
+            responses: sum(|it| it.responses),
             error: self.error.clone().or_else(|| other.error.clone()),
             filled_bytes: sum(|it| it.filled_bytes),
             target_kills: sum(|it| it.target_kills),
@@ -373,6 +376,8 @@ pub enum Shortfall {
     PeerReplaced,
     /// The fault ended early with a target.
     TargetLost,
+    /// The proxy of a service mesh has accepted the clients, and most of them got no response of the application.
+    Proxied,
 }
 
 impl Shortfall {
@@ -517,7 +522,7 @@ pub struct FailureInjectionStatus {
     /// Machine-readable reason why the fault was reverted before the end of its duration, such as `Aborted`.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     pub termination_reason: Reason,
-    /// Way in which the fault has done less than its spec says: `NoPacket`, `NoClient`, `NoPeer`, `PeerReplaced` or `TargetLost`.
+    /// Way in which the fault has done less than its spec says: `NoPacket`, `NoClient`, `NoPeer`, `PeerReplaced`, `TargetLost` or `Proxied`.
     pub shortfall: Option<Shortfall>,
     /// Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -544,6 +549,12 @@ impl FailureInjectionStatus {
             Shortfall::PeerReplaced => {
                 let peer = self.figures().replaced_peer.unwrap_or_default();
                 format!("it stopped applying when the peer {peer} was replaced by a pod with another address")
+            }
+            Shortfall::Proxied => {
+                let proxy = self.figures().proxy.unwrap_or_default();
+                format!(
+                    "the proxy {proxy} accepts the clients itself, so it wasn't tested whether they reach the application"
+                )
             }
             Shortfall::TargetLost => {
                 let lost = self.journal.iter().find(|entry| entry.state == EntryState::TargetDeleted)?;

@@ -7,7 +7,7 @@ use soak_api::{
     FailureInjectionStatus, Reason,
     names::event,
     spec::fault::Fault,
-    status::injection::{EntryState, InjectionPhase, JournalEntry, Shortfall},
+    status::injection::{EntryState, FaultFigures, InjectionPhase, JournalEntry, Shortfall},
     text,
 };
 use soak_plan::protocol::{
@@ -198,8 +198,12 @@ impl InjectionMachine<'_> {
         }
         let has_sent_dose = self.plan.is_ok_and(|plan| matches!(plan.fault, Fault::Clients(_)))
             && self.status.termination_reason.is_empty();
-        if has_sent_dose && self.status.figures().clients.unwrap_or(0) == 0 {
+        let FaultFigures { clients, responses, proxy, .. } = self.status.figures();
+        if has_sent_dose && clients.unwrap_or(0) == 0 {
             return Some(Shortfall::NoClient);
+        }
+        if has_sent_dose && proxy.is_some() && responses.unwrap_or(0) <= clients.unwrap_or(0) / 2 {
+            return Some(Shortfall::Proxied);
         }
         if self.status.saw_no_packet() {
             let is_allowed = self.plan.is_ok_and(|plan| matches!(&plan.fault, Fault::Network(it) if it.allow_no_peers));

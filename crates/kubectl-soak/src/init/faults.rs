@@ -134,6 +134,17 @@ impl Faults {
         {
             omitted.push(format!("what faults leave behind (because {obstacle})"));
         }
+        // The other clients wait for a response, which shows whether they have passed the proxy.
+        let silent: Vec<Fault> =
+            repeated.iter().copied().filter(|it| matches!(it, Fault::Abort | Fault::ConnectAndClose)).collect();
+        if let Some(proxy) = &workload.proxy
+            && !silent.is_empty()
+        {
+            let faults = names(&silent);
+            omitted.push(format!(
+                "whether the clients of {faults} reach the application (because the proxy {proxy} accepts them)"
+            ));
+        }
         Self {
             repeated,
             restarts: selection.0.contains(&Fault::Restart) && workload.can_restart(),

@@ -39,10 +39,16 @@ impl Design<'_> {
     pub(super) fn describe_release(&self) -> Vec<String> {
         let Some(Release { old_image, image, .. }) = &self.release else { return Vec::new() };
         let minutes = self.times.total_seconds.div_ceil(60);
-        vec![
+        let mut lines = vec![
             format!("The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."),
             "Caution: the rollback restores the image, but no data that the new one has migrated. Pause GitOps that would undo the rollout.".into(),
-        ]
+        ];
+        if self.shape.schedule.is_some() {
+            lines.push(format!(
+                "Warning: each run of the schedule tests this one release. When the workload no longer has {old_image}, the runs end without a verdict."
+            ));
+        }
+        lines
     }
 
     /// Returns a sentence for each reason why operations of the description are left out.

@@ -3,13 +3,13 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
     ResourceExt,
-    api::{ListParams, Patch, PatchParams},
+    api::{Patch, PatchParams},
 };
 use serde_json::{Value, json};
 
 use super::Workload;
 use crate::cluster::Cluster;
-use soak_api::{spec::selector, text};
+use soak_api::text;
 use soak_net::cluster::access::{Permission, missing_permissions};
 
 /// Mode that the `network` faults of a workload can have.
@@ -22,14 +22,15 @@ pub(super) enum NetworkMode {
 }
 
 /// Returns why the pods can't be inspected. If the cluster gives no clear answer, the run will.
-pub(super) async fn find_obstacle(cluster: &Cluster, workload: &Workload) -> Option<String> {
-    try_container(cluster, workload, None).await
+pub(super) async fn find_obstacle(cluster: &Cluster, workload: &Workload, pod: Option<&Pod>) -> Option<String> {
+    try_container(cluster, workload, pod, None).await
 }
 
 /// Returns the mode with the fewest privileges that the cluster allows.
 pub(super) async fn find_network_mode(
     cluster: &Cluster,
     workload: &Workload,
+    pod: Option<&Pod>,
     operator_arguments: &[String],
 ) -> NetworkMode {
     if workload.pod().is_some_and(|pod| pod.host_network == Some(true)) {
@@ -40,7 +41,7 @@ pub(super) async fn find_network_mode(
     } else {
         let capabilities = json!({"add": ["NET_ADMIN"], "drop": ["ALL"]});
         let security = json!({"runAsUser": 0, "runAsNonRoot": false, "allowPrivilegeEscalation": false, "capabilities": capabilities});
-        try_container(cluster, workload, Some(security)).await
+        try_container(cluster, workload, pod, Some(security)).await
     };
     let Some(obstacle) = obstacle else { return NetworkMode::EphemeralContainer };
     let has_helpers = operator_arguments.iter().any(|it| it.starts_with("--node-helper-namespace="));
@@ -57,13 +58,16 @@ async fn can_grant(cluster: &Cluster, workload: &Workload, verb: &str, subresour
 }
 
 /// Returns why a pod refuses an ephemeral container in a dry run. Its security context defaults to that of the main container.
-async fn try_container(cluster: &Cluster, workload: &Workload, security: Option<Value>) -> Option<String> {
+async fn try_container(
+    cluster: &Cluster,
+    workload: &Workload,
+    pod: Option<&Pod>,
+    security: Option<Value>,
+) -> Option<String> {
     if !can_grant(cluster, workload, "patch", "ephemeralcontainers").await {
         return Some("you can't grant the permission to patch pods/ephemeralcontainers".into());
     }
-    let (pods, main) = (cluster.api::<Pod>(), workload.container()?);
-    let first = ListParams::default().labels_from(&selector::parse(&workload.pods.selector).ok()?).limit(1);
-    let pod = pods.list(&first).await.ok()?.items.pop()?;
+    let (pods, pod, main) = (cluster.api::<Pod>(), pod?, workload.container()?);
     let own = pod.spec.as_ref()?.containers.iter().find(|container| container.name == main.name)?;
     let kind = if security.is_some() { "ephemeral containers with NET_ADMIN" } else { "ephemeral containers" };
     let security = security.unwrap_or_else(|| json!(own.security_context));

@@ -21,6 +21,8 @@ pub(super) struct Release {
     pub(super) image: String,
     /// Condition on the workload that is true while it has the new image.
     is_new: String,
+    /// Condition on the output of the step `current` that is true while the workload has the old image.
+    is_old: String,
     /// Maximum duration of a rollout.
     timeout: String,
     /// Smallest difference of the memory that counts.
@@ -54,6 +56,7 @@ impl Release {
                 "object.spec.template.spec.containers.exists(c, c.name == '{}' && c.image == '{image}')",
                 container.name
             ),
+            is_old: format!("steps.current.outputs.image == {}", serde_json::json!(old_image)),
             timeout: Duration::from_secs(seconds).to_string(),
             memory: format!("{}Mi", (memory / 1_048_576.0).ceil()),
             image: image.to_owned(),

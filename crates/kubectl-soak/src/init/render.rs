@@ -33,6 +33,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     let lifetime = serve + if release.is_some() { WARM_UP_SECONDS } else { 0 };
     let omitted: usize = traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
     let operations = (omitted > 0).then(|| format!("{omitted} of the operations of the API (the manifest lists them)"));
+    let owner = flow(&json!(workload.owner()));
     let environment = environment()?;
     let values = context! {
         name,
@@ -62,7 +63,9 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         dependencies => minijinja::Value::from(Serde(dependencies::find(workload))),
         outage => design.outage(),
         object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),
+        pods => format!("selector: {}, owner: {owner}", flow(&json!(workload.pods.selector))),
         selector => flow(&json!(workload.pods.selector)),
+        owner,
         container => workload.container().map(|it| it.name.as_str()),
         secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
         restarts => faults.restarts,
@@ -109,7 +112,7 @@ pub(super) fn files(
     Ok(serde_saphyr::to_string(&object)? + "---\n")
 }
 
-/// Returns a selector as YAML on one line.
+/// Returns a value as YAML on one line.
 fn flow(value: &Value) -> String {
     let join = |parts: Vec<String>| parts.join(", ");
     match value {

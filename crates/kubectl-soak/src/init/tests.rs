@@ -49,6 +49,7 @@ pub(super) fn shop() -> Workload {
         config_maps: Vec::new(),
         inspection_obstacle: None,
         network_mode: inspection::NetworkMode::EphemeralContainer,
+        proxy: None,
         description: None,
     }
 }
@@ -96,7 +97,9 @@ fn soak_follows_service_probe_limit_and_budget() {
     );
     assert_eq!(spec["loads"][0]["http"]["requests"][0]["url"], "http://web:81/ready?a=$${b}");
     let target = &spec["phases"][2]["steps"][0]["inject"]["template"]["target"];
-    assert_eq!(*target, json!({"selector": {"matchLabels": {"app": "shop", "canary": "true"}}, "count": 2}));
+    let (selector, owner) =
+        (json!({"matchLabels": {"app": "shop", "canary": "true"}}), json!({"kind": "Deployment", "name": "shop"}));
+    assert_eq!(*target, json!({"selector": selector, "owner": owner, "count": 2}));
     let thresholds: Vec<&Value> =
         spec["criteria"]["checks"].as_array().unwrap().iter().map(|check| &check["max"]).collect();
     assert_eq!(thresholds, ["0%", "2s"]);
@@ -139,6 +142,61 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
     assert!(hints.contains("4 cycles of faults") && hints.contains("databases"), "{hints}");
     assert!(generate(&shop(), &Shape::default()).1.contains("--faults all"));
+}
+
+/// Returns all objects with a field `selector`.
+fn selections(value: &Value) -> Vec<&Value> {
+    match value {
+        Value::Object(fields) if fields.contains_key("selector") => vec![value],
+        Value::Object(fields) => fields.values().flat_map(selections).collect(),
+        Value::Array(items) => items.iter().flat_map(selections).collect(),
+        _ => Vec::new(),
+    }
+}
+
+#[test]
+fn each_selection_of_pods_has_their_owner() {
+    let uninspected = Workload { inspection_obstacle: Some("x".into()), services: Vec::new(), ..shop() };
+    for workload in [shop(), uninspected] {
+        let run = generate(&workload, &with_faults("all", None)).0;
+        let all = selections(&run);
+        assert!(
+            all.len() >= 6 && all.iter().all(|it| it["owner"] == json!({"kind": "Deployment", "name": "shop"})),
+            "{all:?}"
+        );
+    }
+}
+
+#[test]
+fn faults_excuse_only_lines_of_errors_that_program_survives() {
+    let run = generate(&shop(), &with_faults("all", None)).0;
+    let fails = |line: &str, is_in_fault: bool| {
+        let monitors = run["spec"]["monitors"].as_array().unwrap().iter().filter_map(|it| it.get("podLogs"));
+        let mut active = monitors.filter(|it| !is_in_fault || it.get("outside").is_none());
+        active.any(|it| regex::RegexSet::new(typed::<Vec<String>>(it["patterns"].clone())).unwrap().is_match(line))
+    };
+    for line in [
+        "panic: runtime error: index out of range",
+        "fatal error: concurrent map writes",
+        "WARNING: DATA RACE",
+        "Segmentation fault (core dumped)",
+        r#"Exception in thread "main" java.lang.OutOfMemoryError: Java heap space"#,
+    ] {
+        assert!(fails(line, true) && fails(line, false), "{line}");
+    }
+    for line in ["2027/01/03 http: panic serving 10.0.0.1:4: broken pipe", "Traceback (most recent call last):"] {
+        assert!(!fails(line, true) && fails(line, false), "{line}");
+    }
+}
+
+#[test]
+fn clients_that_proxy_can_swallow_are_not_tested() {
+    let meshed = Workload { proxy: Some("istio-proxy".into()), ..shop() };
+    let not_tested =
+        |workload, faults| generate(workload, &with_faults(faults, None)).0["spec"]["criteria"]["notTested"].clone();
+    let expected = "whether the clients of abort, connect-and-close reach the application (because the proxy istio-proxy accepts them)";
+    assert_eq!(not_tested(&meshed, "all"), json!([expected]));
+    assert!(not_tested(&meshed, "stall,burst").is_null() && not_tested(&shop(), "all").is_null());
 }
 
 #[test]
@@ -445,4 +503,12 @@ fn release_that_can_test_nothing_is_refused() {
     assert!(error(&workload, "shop:2' || true").contains("must be the reference of an image"));
     workload.pods.strategy = Strategy::OnDelete;
     assert!(error(&workload, "shop:2").contains("would replace no pod"));
+}
+
+#[test]
+fn scheduled_release_warns_and_checks_old_image_first() {
+    let (schedule, hints) = generate(&shop(), &Shape { schedule: Some("0 2 * * *".into()), ..release(None) });
+    assert!(hints.contains("Warning: each run of the schedule tests this one release"), "{hints}");
+    assert_eq!(schedule["spec"]["runTemplate"]["spec"]["setup"][1]["name"], "image-is-still-old");
+    assert!(!generate(&shop(), &release(None)).1.contains("Warning"));
 }

@@ -6,12 +6,12 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
-        core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
+        core::v1::{ConfigMap, Container, Pod, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
         policy::v1::PodDisruptionBudget,
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
 };
-use kube::{Resource, core::SelectorExt};
+use kube::{Resource, api::ListParams, core::SelectorExt};
 use serde::de::DeserializeOwned;
 
 use super::{
@@ -24,7 +24,10 @@ use crate::{
     cluster::{self, Cluster, ClusterError},
     error::CliError,
 };
-use soak_api::spec::selector;
+use soak_api::{
+    mesh,
+    spec::{owner::Owner, selector},
+};
 use soak_expr::parse_quantity;
 use soak_net::cluster::object::is_path_segment;
 
@@ -32,6 +35,8 @@ use soak_net::cluster::object::is_path_segment;
 const KINDS: [(Kind, &str); 3] = [(Kind::Deployment, "deploy"), (Kind::StatefulSet, "sts"), (Kind::DaemonSet, "ds")];
 /// Number of targets that the operator allows by default.
 const MAX_KILLED: u64 = 16;
+/// Number of pods with the labels of the workload among which `init` looks for one of its own.
+const MAX_LISTED: u32 = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub(super) enum Kind {
@@ -160,6 +165,8 @@ pub struct Workload {
     /// Reason why a `podLeaks` monitor can't inspect the pods.
     pub(super) inspection_obstacle: Option<String>,
     pub(super) network_mode: NetworkMode,
+    /// Name of the container that a service mesh adds to the pods.
+    pub(super) proxy: Option<String>,
     /// Description of the API of the pods.
     pub(super) description: Option<Document>,
 }
@@ -195,6 +202,7 @@ impl Workload {
             config_maps,
             inspection_obstacle: None,
             network_mode: NetworkMode::EphemeralContainer,
+            proxy: None,
             description: None,
         };
         let mut config_maps = Vec::new();
@@ -202,9 +210,26 @@ impl Workload {
             // They only add suggestions, so the user needs no permission for them.
             config_maps.extend(cluster.api::<ConfigMap>().get(name).await);
         }
-        let inspection_obstacle = inspection::find_obstacle(cluster, &workload).await;
-        let network_mode = inspection::find_network_mode(cluster, &workload, operator_arguments).await;
-        Ok(Self { config_maps, inspection_obstacle, network_mode, ..workload })
+        let pod = workload.find_pod(cluster).await;
+        let inspection_obstacle = inspection::find_obstacle(cluster, &workload, pod.as_ref()).await;
+        let network_mode = inspection::find_network_mode(cluster, &workload, pod.as_ref(), operator_arguments).await;
+        // A webhook adds the proxy, so the template seldom has it.
+        let spec = pod.as_ref().and_then(|pod| pod.spec.as_ref()).or(workload.pod());
+        let proxy = spec.and_then(mesh::proxy).map(str::to_owned);
+        Ok(Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload })
+    }
+
+    /// Returns one of the pods, if the user can list them.
+    async fn find_pod(&self, cluster: &Cluster) -> Option<Pod> {
+        let selected = ListParams::default().labels_from(&selector::parse(&self.pods.selector).ok()?).limit(MAX_LISTED);
+        let (pods, owner) = (cluster.api::<Pod>().list(&selected).await.ok()?, self.owner());
+        pods.into_iter()
+            .filter(|pod| owner.owns(&pod.metadata))
+            .min_by_key(|pod| pod.metadata.deletion_timestamp.is_some())
+    }
+
+    pub(super) fn owner(&self) -> Owner {
+        Owner { kind: self.kind.to_string(), name: self.name.clone() }
     }
 
     /// Adds the description of the API that `--openapi` names.

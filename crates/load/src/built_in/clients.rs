@@ -39,6 +39,8 @@ const CANCEL_TIME: Duration = Duration::from_millis(100);
 pub struct Delivery {
     /// Number of clients whose connection the pod has accepted.
     pub arrived: u64,
+    /// Number of those that got a response of the application.
+    pub responses: u64,
     /// Reason why the last of the others has not arrived.
     pub error: Option<String>,
 }
@@ -80,36 +82,47 @@ pub(crate) async fn send(dose: &Dose) -> Result<Delivery, String> {
         }
         tasks.spawn_local(clients.clone().start(*behavior, mix.next(), number.into()));
     }
-    let waiting: Vec<Waiting> =
-        tasks.join_all().await.into_iter().filter_map(|it| delivery.add(it).flatten()).collect();
     let mut burst = JoinSet::new();
-    for Waiting { lease, request } in waiting {
-        burst.spawn_local(exchange(lease, request));
+    for result in tasks.join_all().await {
+        match delivery.add(result) {
+            Some(Arrival::Waiting { lease, request }) => drop(burst.spawn_local(exchange(lease, *request))),
+            Some(Arrival::Done { has_response }) => delivery.responses += u64::from(has_response),
+            None => {}
+        }
     }
-    burst.join_all().await;
+    delivery.responses += burst.join_all().await.into_iter().map(u64::from).sum::<u64>();
     Ok(delivery)
 }
 
-/// Client of a burst whose connection is open.
-struct Waiting {
-    lease: Lease,
-    request: Request<Full<Bytes>>,
+/// State of a client whose connection was accepted.
+enum Arrival {
+    Done {
+        has_response: bool,
+    },
+    /// The client belongs to a burst, and hasn't sent its request yet.
+    Waiting {
+        lease: Lease,
+        request: Box<Request<Full<Bytes>>>,
+    },
 }
 
 impl Clients {
     /// Runs one client. That of a burst returns before its request.
-    async fn start(self: Rc<Self>, behavior: Behavior, index: usize, number: u64) -> Result<Option<Waiting>, Failure> {
+    async fn start(self: Rc<Self>, behavior: Behavior, index: usize, number: u64) -> Result<Arrival, Failure> {
         let request = || in_time(self.requests[index].build(&self.client, number));
         match behavior {
             Behavior::ConnectAndClose => drop(in_time(self.client.server.dial()).await?),
             Behavior::Abort => Box::pin(self.abort(request().await?, number)).await?,
             Behavior::UnknownPaths => {
                 let request = self.client.authorize(self.requests[index].build_empty(number)?)?;
-                exchange(self.connect().await?, with_unknown_path(request)).await;
+                let has_response = exchange(self.connect().await?, with_unknown_path(request)).await;
+                return Ok(Arrival::Done { has_response });
             }
-            Behavior::Burst => return Ok(Some(Waiting { request: request().await?, lease: self.connect().await? })),
+            Behavior::Burst => {
+                return Ok(Arrival::Waiting { request: Box::new(request().await?), lease: self.connect().await? });
+            }
         }
-        Ok(None)
+        Ok(Arrival::Done { has_response: false })
     }
 
     async fn connect(&self) -> Result<Lease, Failure> {
@@ -159,13 +172,23 @@ async fn leave(
     Ok(())
 }
 
-/// Sends a request and reads its response, whatever that is.
-async fn exchange(mut lease: Lease, request: Request<Full<Bytes>>) {
+/// Sends a request and reads its response, whatever that is. Returns whether the application has responded.
+async fn exchange(mut lease: Lease, request: Request<Full<Bytes>>) -> bool {
+    let mut has_response = false;
     let read = async {
-        let Ok(mut body) = lease.connection.send(request).await.map(Response::<Incoming>::into_body) else { return };
-        while let Some(Ok(_)) = body.frame().await {}
+        let Ok(mut response) = lease.connection.send(request).await else { return };
+        has_response = !can_be_from_proxy(&response);
+        while let Some(Ok(_)) = response.frame().await {}
     };
     _ = timeout(RESPONSE_TIMEOUT, read).await;
+    has_response
+}
+
+/// Returns whether a response is one with which a proxy denies a request, or reports that it can't reach the application.
+fn can_be_from_proxy(response: &Response<Incoming>) -> bool {
+    // These codes of gRPC are `PermissionDenied` and `Unavailable`.
+    let has_code = response.headers().get("grpc-status").is_some_and(|code| code == "7" || code == "14");
+    has_code || matches!(response.status().as_u16(), 403 | 502..=504)
 }
 
 async fn in_time<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {

@@ -15,6 +15,7 @@ use soak_api::{
             Alternative, FaultEffect, NoTargetPolicy, Probe, Recovery, TargetOrder, TargetSelector, Topology,
         },
         fault::{Fault, FaultLifetime},
+        owner::Owner,
         selector::{self, Selector},
         step::ResourceRef,
     },
@@ -63,6 +64,7 @@ pub struct TargetPlan {
     pub namespace: Option<String>,
     pub name: Option<String>,
     pub selector: Option<Selector>,
+    pub owner: Option<Owner>,
     /// Condition on `object` that targets meet.
     pub filter: Option<Condition>,
     /// Request that succeeds for targets.
@@ -239,8 +241,20 @@ fn parse_fault(
 }
 
 fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, PlanError> {
-    let TargetSelector { api_version, kind, namespace, name, selector, filter, probe, count, percent, group_by, order } =
-        target;
+    let TargetSelector {
+        api_version,
+        kind,
+        namespace,
+        name,
+        selector,
+        owner,
+        filter,
+        probe,
+        count,
+        percent,
+        group_by,
+        order,
+    } = target;
     let default = fault.hits();
     let named = |given: Option<&String>, default: Option<&str>, field: &str| {
         given.cloned().or(default.map(str::to_owned)).ok_or_else(|| {
@@ -260,8 +274,11 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
             format!("{} faults affect {} of {}, not {kind} of {api_version}", fault.kind(), default.1, default.0),
         ));
     }
-    if name.is_none() && selector.is_none() && filter.is_none() && probe.is_none() {
-        return Err(PlanError::new("spec.target", "at least one of name, selector, filter and probe is required"));
+    if name.is_none() && selector.is_none() && owner.is_none() && filter.is_none() && probe.is_none() {
+        return Err(PlanError::new(
+            "spec.target",
+            "at least one of name, selector, owner, filter and probe is required",
+        ));
     }
     if group_by.is_some() && (kind != "Pod" || name.is_some()) {
         return Err(PlanError::new(
@@ -281,6 +298,7 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
             .map(selector::parse)
             .transpose()
             .map_err(|problem| PlanError::new("spec.target.selector", problem))?,
+        owner: owner.clone(),
         filter: filter.as_deref().map(|text| parse_condition(text, &["object"], "spec.target.filter")).transpose()?,
         probe: probe.as_deref().map(|probe| parse_probe(probe, "spec.target.probe")).transpose()?,
         count: match (count, percent) {

@@ -37,7 +37,7 @@ pub(super) fn parse(
     for (index, monitor) in monitors.iter().enumerate() {
         let Source::PodLogs(logs) = &monitor.source else { continue };
         let (cluster, namespace, selector) = (monitor.cluster.clone(), logs.namespace.clone(), logs.selector.clone());
-        let pods = PodSelection { cluster, namespace, selector };
+        let pods = PodSelection { cluster, namespace, selector, owner: logs.owner.clone() };
         if all.iter().all(|(_, known)| *known != pods) {
             all.push((format!("spec.monitors[{index}].podLogs"), pods));
         }

@@ -55,7 +55,7 @@ pub(super) fn add(
     if new_steps.len() == steps.len() && !names.is_template() {
         return Err(PlanError::new(
             path,
-            "requires an inject step with recovery.load and a target with a selector, which is not in the background or in a group",
+            "requires an inject step with recovery.load and a target with a selector or an owner, which is not in the background or in a group",
         ));
     }
     Ok((new_steps, new_groups))
@@ -64,7 +64,7 @@ pub(super) fn add(
 /// Returns the template of the replacement for that of a fault, or `None` if the fault waits for no load or selects no pods.
 fn replacement(fault: &Value, repair: &Repair) -> Option<Value> {
     let (load, target) = (fault["recovery"].get("load")?, &fault["target"]);
-    target.get("selector")?;
+    target.get("selector").or(target.get("owner"))?;
     if target.get("kind").is_some_and(|kind| kind != "Pod") {
         return None;
     }

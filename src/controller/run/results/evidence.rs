@@ -15,7 +15,7 @@ use soak_actions::evidence::{Kept, LINE_BYTES, LOG_BYTES, MAX_EVENTS, MAX_PODS, 
 use soak_api::{
     RunState, SoakRun,
     records::{EvidenceRecord, MAX_IMAGES, MonitorRecord},
-    spec::{evidence::PodSelection, selector},
+    spec::{evidence::PodSelection, owner::PodFilter},
     text,
 };
 use soak_expr::render_json;
@@ -112,7 +112,7 @@ pub(super) fn locate(
     let identity = run_identity(run);
     let scope = soak_engine::monitor::scope(plan, run, status.attempt);
     let rendered = render_json(&json!(selection), &scope).map_err(|error| error.to_string())?;
-    let PodSelection { cluster, namespace, selector } =
+    let PodSelection { cluster, namespace, selector, owner } =
         serde_json::from_value(rendered).map_err(|error| error.to_string())?;
     let namespace = namespace.filter(|it| !it.is_empty()).unwrap_or_else(|| identity.namespace.clone());
     if !is_path_segment(&namespace) {
@@ -122,7 +122,7 @@ pub(super) fn locate(
     let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?.clone();
     let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
     Ok(Place {
-        selection: Selection { client, namespace, selector: selector::parse(&selector)? },
+        selection: Selection { client, namespace, filter: PodFilter::parse(&selector, owner.as_ref())? },
         cluster,
         cluster_name,
     })

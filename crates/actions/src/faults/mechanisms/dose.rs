@@ -6,16 +6,16 @@ use serde::Deserialize;
 
 use super::created;
 use crate::{
-    declared_containers,
+    declared_containers, ephemeral,
     faults::{FaultContext, revert_failure},
 };
 use soak_api::{
     spec::fault::Fault,
-    status::injection::{FaultFigures, FaultObject},
+    status::injection::{FaultFigures, FaultObject, ObjectRef},
     text,
 };
 use soak_limits::clock;
-use soak_net::cluster::kinds::uid;
+use soak_net::cluster::{error::ApiFailure, kinds::uid};
 use soak_plan::protocol::injection::EntryObservation;
 
 /// Time by which the operator can notice late that a worker has started. The clock of a node can be wrong by more.
@@ -38,7 +38,11 @@ pub(super) fn started_at(ctx: &FaultContext<'_>, pod: &DynamicObject) -> Option<
 }
 
 /// Deletes a worker that has finished, and returns its figures. Returns `None` for other objects, which need the usual revert.
-pub(crate) async fn collect(ctx: &FaultContext<'_>, worker: &FaultObject) -> Option<EntryObservation> {
+pub(crate) async fn collect(
+    ctx: &FaultContext<'_>,
+    target: &ObjectRef,
+    worker: &FaultObject,
+) -> Option<EntryObservation> {
     if !is_clients_fault(ctx) {
         return None;
     }
@@ -54,12 +58,30 @@ pub(crate) async fn collect(ctx: &FaultContext<'_>, worker: &FaultObject) -> Opt
     let end = &declared_containers::statuses(&pod).next()?["state"]["terminated"];
     let reported: FaultFigures = serde_json::from_str(end["message"].as_str()?).ok()?;
     let at = DateTime::<Utc>::deserialize(&end["finishedAt"]).unwrap_or_else(|_| clock::now());
+    let proxy = match find_proxy(ctx, target).await {
+        Ok(proxy) => proxy,
+        Err(failure) if failure.class.is_transient() => return Some(revert_failure(ctx, target, &failure).await),
+        // Nothing must keep the worker from being deleted.
+        Err(_) => None,
+    };
     if let Err(failure) = client.delete_by_uid(uid(&pod), Some(0)).await {
         return Some(revert_failure(ctx, &worker.object, &failure).await);
     }
     let error = reported.error.map(|error| text::cut(&error, text::MESSAGE));
-    let figures = FaultFigures { clients: reported.clients, error, ..FaultFigures::default() };
+    let figures = FaultFigures {
+        clients: reported.clients,
+        responses: reported.responses,
+        proxy,
+        error,
+        ..FaultFigures::default()
+    };
     Some(EntryObservation::HelperExited { at, has_lost_target: false, figures: Some(Box::new(figures)) })
+}
+
+/// Returns the name of the proxy that accepts the connections of a pod.
+async fn find_proxy(ctx: &FaultContext<'_>, pod: &ObjectRef) -> Result<Option<String>, ApiFailure> {
+    let Some(pod) = ctx.resolve(pod).await?.get().await? else { return Ok(None) };
+    Ok(declared_containers::proxy(&ephemeral::parse(&pod)).map(str::to_owned))
 }
 
 #[cfg(test)]
@@ -88,7 +110,7 @@ mod tests {
         let (first, second) = with_fault(
             json!({"target": {"name": "shop"}, "clients": {"behavior": "ConnectAndClose"}}),
             move |_| if has_failed.swap(true, Ordering::Relaxed) { pod.clone() } else { error.clone() },
-            async |ctx| (collect(ctx, &worker).await, collect(ctx, &worker).await),
+            async |ctx| (collect(ctx, &worker.object, &worker).await, collect(ctx, &worker.object, &worker).await),
         )
         .await;
         assert!(matches!(first, Some(EntryObservation::Retrying { .. })), "{first:?}");

@@ -19,7 +19,7 @@ use std::{
 };
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::{Api, ResourceExt, api::DynamicObject, core::SelectorExt};
+use kube::{Api, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
@@ -36,7 +36,7 @@ use soak_analysis::Range;
 use soak_api::{
     checkpoint::{CpuSample, Inspection, Resource, SignalOutcome},
     names::label,
-    spec::{monitor::PodLeaksMonitor, selector},
+    spec::{monitor::PodLeaksMonitor, owner::PodFilter},
     text,
 };
 use soak_helper::{
@@ -161,12 +161,12 @@ impl Inspectors {
         place: &Place<'_>,
         all_pods: Vec<Arc<DynamicObject>>,
     ) -> Result<Vec<Subject>, String> {
-        let selector = selector::parse(&monitor.selector)?;
+        let filter = PodFilter::parse(&monitor.selector, monitor.owner.as_ref())?;
         let container = monitor.container.as_deref();
         let is_selected = |pod: &&Arc<DynamicObject>| {
             let has = |label| pod.labels().contains_key(label);
-            let is_foreign = has(label::WORKER) || selector.selects_all() && has(label::RUN_UID);
-            selector.matches(pod.labels()) && !is_foreign && is_path_segment(&pod.name_any())
+            let is_foreign = has(label::WORKER) || filter.selector.selects_all() && has(label::RUN_UID);
+            filter.matches(&pod.metadata) && !is_foreign && is_path_segment(&pod.name_any())
         };
         let mut pods: Vec<Pod> = all_pods.iter().filter(is_selected).map(|pod| ephemeral::parse(pod)).collect();
         pods.retain(|pod| Target::find(pod, container).is_some());

@@ -7,7 +7,7 @@ use soak_api::{
     checkpoint::StepState,
     status::{
         condition,
-        injection::{JournalEntry, RevertAction, ToxicRef},
+        injection::{FaultFigures, JournalEntry, RevertAction, Shortfall, ToxicRef},
     },
 };
 use soak_plan::{
@@ -495,6 +495,28 @@ fn fault_of_helper_ends_when_helper_exits() {
             world.decide(&InjectionObservations { entries, recovery, ..InjectionObservations::default() }).status;
         assert_eq!((status.phase, status.journal[0].reverted_at), (InjectionPhase::Recovered, Some(at)));
         assert_eq!(status.time_to_recover_seconds.is_none(), has_lost_target, "{}", status.message);
+    }
+}
+
+#[test]
+fn clients_behind_proxy_need_responses_of_application() {
+    let dose = json!({
+        "serviceAccountName": "soak", "target": {"name": "shop"},
+        "clients": {"behavior": "Burst", "port": 80, "path": "/"},
+    });
+    let dose = std::sync::Arc::new(InjectionPlan::parse(&serde_json::from_value(dose).unwrap(), "seed").unwrap());
+    for (proxy, responses, expected) in
+        [(Some("istio-proxy"), 0, Some(Shortfall::Proxied)), (Some("istio-proxy"), 280, None), (None, 0, None)]
+    {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        world.plan = dose.clone();
+        let (clients, responses, proxy) = (Some(300), Some(responses), proxy.map(Into::into));
+        let figures = Some(Box::new(FaultFigures { clients, responses, proxy, ..FaultFigures::default() }));
+        let exited = EntryObservation::HelperExited { at: world.now, has_lost_target: false, figures };
+        let status = world.decide(&entry(exited)).status;
+        assert_eq!(status.shortfall, expected, "{}", status.message);
+        assert_eq!(status.message.contains("the proxy istio-proxy accepts the clients itself"), expected.is_some());
     }
 }
 

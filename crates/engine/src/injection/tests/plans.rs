@@ -24,7 +24,7 @@ fn invalid_injection_error_names_field() {
         (json!({"target": map, "patch": {"patch": {}}}), "spec.duration: must be set for patch faults"),
         (json!({"target": map, "patch": {"patch": []}, "duration": "1s"}), "spec.patch.patch: must be an object"),
         (json!({"podKill": {}}), "spec.target: must be set for podKill faults"),
-        (json!({"podKill": {}, "target": {}}), "spec.target: at least one of name, selector, filter and probe"),
+        (json!({"podKill": {}, "target": {}}), "spec.target: at least one of name, selector, owner, filter and probe"),
         (
             json!({"podKill": {}, "target": map}),
             "spec.target.kind: podKill faults affect Pod of v1, not ConfigMap of v1",

@@ -48,7 +48,7 @@ pub(super) enum Event {
 #[expect(clippy::struct_excessive_bools, reason = "the fields are independent")]
 pub(super) struct World {
     pub(super) injection: FailureInjection,
-    plan: Arc<InjectionPlan>,
+    pub(super) plan: Arc<InjectionPlan>,
     pub(super) now: DateTime<Utc>,
     /// Time at which the operator started, if the test restarts it.
     pub(super) since: Option<DateTime<Utc>>,

@@ -88,3 +88,13 @@ fn refused_dose_does_not_arrive() {
     let delivery = send(BuiltIn::get(format!("http://{}/", socket.local_addr().unwrap()), 0), Behavior::Abort, 3);
     assert!(delivery.arrived == 0 && delivery.error.as_ref().unwrap().contains("refused"), "{delivery:?}");
 }
+
+#[test]
+fn only_response_of_application_shows_that_client_has_passed_proxy() {
+    for behavior in [Behavior::Burst, Behavior::UnknownPaths] {
+        let (application, _) = http1(0, |_| Some(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n".into()));
+        let (proxy, _) = http1(0, |_| Some(b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n".into()));
+        let deliveries = [application, proxy].map(|load| send(load, behavior, 4));
+        assert_eq!(deliveries.map(|it| (it.arrived, it.responses)), [(4, 4), (4, 0)]);
+    }
+}
