@@ -12,6 +12,7 @@ mod grpc;
 mod http;
 mod nat;
 mod pool;
+mod ports;
 mod reload;
 mod request;
 mod resolver;

@@ -17,6 +17,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use super::{
     connection::{Connection, failure_from},
     nat::Attempt,
+    ports::Ports,
     resolver::Resolver,
     tls,
 };
@@ -48,6 +49,7 @@ pub(super) struct Server {
     successors_from: Cell<Instant>,
     /// Whether a successor is being opened. Further handshakes would slow down a server that is slow already.
     awaits_successor: Cell<bool>,
+    ports: Ports,
     /// Receives the warning if the replacements may have used up the ports of a NAT gateway.
     recorder: Option<Recorder>,
 }
@@ -96,6 +98,7 @@ impl Server {
             next_replacement: Cell::new(Instant::now()),
             successors_from: Cell::new(Instant::now()),
             awaits_successor: Cell::new(false),
+            ports: Ports::default(),
             recorder: if replaces_connections && has_lifetime { recorder.cloned() } else { None },
         };
         server.read_certificates(load)?;
@@ -182,7 +185,7 @@ impl Server {
     pub async fn dial(&self) -> Result<TcpStream, Failure> {
         let addresses = self.resolver.resolve().await?;
         let attempt = Attempt::start(self.recorder.as_ref(), addresses.iter().map(SocketAddr::ip));
-        let stream = TcpStream::connect(&*addresses).await.map_err(|error| {
+        let stream = self.ports.connect(&addresses).await.map_err(|error| {
             let Failure { cause, message } = failure_from(&error);
             Failure::new(cause, format!("failed to connect to {}: {message}", self.origin.authority))
         })?;
