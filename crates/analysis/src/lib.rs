@@ -6,6 +6,7 @@
 //! This crate may use no other crate of the workspace.
 
 pub mod load;
+pub mod release;
 pub mod search;
 pub mod window;
 

@@ -21,6 +21,7 @@ pub use address::is_public;
 pub use histogram::Histogram;
 pub use messages::FailureMessages;
 pub use names::{path_of, select, with_method};
+pub(crate) use tally::MAX_CAUSES;
 pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, add_cause, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
 pub use tick::{End, Tick, TimeSpan, Totals};
@@ -28,6 +29,6 @@ pub use timeline::{Point, Timeline};
 pub use values::Values;
 pub use warning::Warning;
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -13,7 +13,7 @@ pub const OTHER: &str = "other";
 /// Name under which exceptions of a script count as failed requests.
 pub const SCRIPT: &str = "script";
 /// Maximum number of causes in a tally. Further ones count as [`cause::OTHER`].
-const MAX_CAUSES: usize = 12;
+pub(crate) const MAX_CAUSES: usize = 12;
 
 /// Causes of failed requests. An unexpected status has a cause such as `HTTP503`.
 pub mod cause {
@@ -63,6 +63,11 @@ pub mod cause {
     /// Returns the cause for a status code of gRPC.
     pub fn grpc(code: u16) -> String {
         format!("GRPC{code}")
+    }
+
+    /// Returns the status code of gRPC that a cause stands for.
+    pub fn to_grpc_code(cause: &str) -> Option<u16> {
+        cause.strip_prefix("GRPC")?.parse().ok()
     }
 
     /// Returns the status code of gRPC with a name such as `NotFound` or `NOT_FOUND`.
@@ -126,6 +131,17 @@ impl Tally {
         self.succeeded.merge(&other.succeeded);
         self.failed.merge(&other.failed);
         other.causes.iter().for_each(|(cause, count)| add_cause(&mut self.causes, cause, *count));
+    }
+
+    /// Removes the failed requests with some causes, and returns their number. Their latencies stay while other failures do.
+    pub fn remove_failures(&mut self, is_removed: impl Fn(&str) -> bool) -> u64 {
+        let removed = self.causes.extract_if(.., |cause, _| is_removed(cause));
+        let count = removed.fold(0_u64, |sum, (_, count)| sum.saturating_add(count)).min(self.failures);
+        (self.requests, self.failures) = (self.requests.saturating_sub(count), self.failures - count);
+        if self.failures == 0 {
+            self.failed = Histogram::default();
+        }
+        count
     }
 
     /// Returns the sum of several tallies.
@@ -235,7 +251,9 @@ mod tests {
             (&[Some("GRPC5"), Some("ConnectionRefused")], false),
         ] {
             let mut tally = Tally::default();
-            causes.iter().for_each(|cause| tally.record(Duration::ZERO, *cause));
+            for cause in causes {
+                tally.record(Duration::ZERO, *cause);
+            }
             assert_eq!(tally.was_always_rejected(), expected, "{causes:?}");
         }
     }

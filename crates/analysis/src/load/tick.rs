@@ -8,6 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{FailureMessages, MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
+use crate::release::Responses;
 
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
@@ -23,6 +24,9 @@ pub struct Tick {
     /// Requests by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, Tally>,
+    /// Statuses and shapes by the name of their request. Only set if the run compares a release.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub responses: BTreeMap<String, Responses>,
     /// Requests since the worker started. They keep the counts complete if the node rotates the log before the operator has read it.
     pub totals: Totals,
     /// Number of requests, or of iterations of a script, that were started.
@@ -163,7 +167,8 @@ impl Tick {
         let mut names = self.requests.keys().chain(causes).chain(self.thresholds.keys()).chain(conditions.clone());
         let mut times = [self.from, self.until].into_iter().chain(self.failing.into_iter().flat_map(<[i64; 2]>::from));
         let failure = if let Some(End::Failed(message)) = &self.end { Some(message) } else { None };
-        self.requests.len() <= MAX_NAMES + 1
+        self.requests.len().max(self.responses.len()) <= MAX_NAMES + 1
+            && self.responses.iter().all(|(name, it)| name.len() <= Self::MAX_NAME_BYTES && it.is_valid())
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
             && self.thresholds.values().all(Threshold::is_valid)
             && self.messages.is_valid()
