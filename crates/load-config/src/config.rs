@@ -25,6 +25,9 @@ pub struct Config {
     /// Whether a check or an expression reads the results of the load.
     #[serde(default)]
     pub is_judged: bool,
+    /// Whether the ticks have the statuses and shapes of the responses.
+    #[serde(default)]
+    pub compares_responses: bool,
     /// Whether the operator can replace this worker with one that has another user.
     #[serde(default)]
     pub can_change_user: bool,
@@ -50,6 +53,7 @@ impl Config {
             duration,
             repeats: false,
             is_judged: false,
+            compares_responses: false,
             can_change_user: false,
             waits_for_proxy: false,
             directory: None,

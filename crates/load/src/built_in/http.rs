@@ -1,6 +1,6 @@
 //! Requests of HTTP, and the judgment of their responses.
 
-use std::{cell::Cell, io::Write};
+use std::{cell::Cell, io::Write, rc::Rc};
 
 use flate2::write::{MultiGzDecoder, ZlibDecoder};
 use http::{Response, StatusCode, header};
@@ -11,6 +11,7 @@ use memchr::memmem::Finder;
 use super::{
     connection::failure_from,
     exchange::{Client, Success},
+    observer::{Body, Observer},
     search::Search,
 };
 use crate::recorder::Failure;
@@ -22,12 +23,33 @@ pub(super) struct Call(pub HttpRequest);
 
 impl Call {
     /// Sends the request with a number. `seed` determines its random values.
-    pub async fn send(&self, client: &Client, number: u64, seed: u64) -> Result<Success, Failure> {
+    pub async fn send(
+        &self,
+        client: &Client,
+        number: u64,
+        seed: u64,
+        observer: Option<&Rc<Observer>>,
+    ) -> Result<Success, Failure> {
         let body = self.0.body.render(number, seed);
         let (lease, response) = client.send(|| self.0.head.build(number, seed, body.clone())).await?;
         let status = response.status();
-        let problem = read_body(response, self.0.body_contains.as_ref()).await.map_err(|error| failure_from(&error))?;
+        let mut kept = match observer {
+            Some(observer) if status.is_success() => observer.start_body(response.headers()),
+            _ => None,
+        };
+        let read = read_body(response, self.0.body_contains.as_ref(), kept.as_deref_mut());
+        let problem = read.await.map_err(|error| failure_from(&error))?;
         client.server.release(lease);
+        let success = self.judge(client, status, problem)?;
+        if let Some(observer) = observer {
+            observer.count(&cause::status(status.as_u16()));
+            kept.into_iter().for_each(Body::finish);
+        }
+        Ok(success)
+    }
+
+    /// Judges a response. `problem` is that of its body.
+    fn judge(&self, client: &Client, status: StatusCode, problem: Option<String>) -> Result<Success, Failure> {
         match problem {
             _ if !self.expects(status) => {
                 if status == StatusCode::UNAUTHORIZED {
@@ -58,9 +80,19 @@ pub(super) fn unexpected_status(status: StatusCode) -> Failure {
     Failure::new(cause::status(status.as_u16()), format!("unexpected status {status}"))
 }
 
-/// Reads a body without keeping it. Returns a problem if it lacks the text.
-async fn read_body(response: Response<Incoming>, text: Option<&Finder<'static>>) -> hyper::Result<Option<String>> {
-    let (head, mut body) = response.into_parts();
+/// Reads a body, of which only `kept` gets the start. Returns a problem if it lacks the text.
+async fn read_body(
+    response: Response<Incoming>,
+    text: Option<&Finder<'static>>,
+    mut kept: Option<&mut Body>,
+) -> hyper::Result<Option<String>> {
+    let (head, body) = response.into_parts();
+    let mut body = body.map_frame(|frame| {
+        if let (Some(kept), Some(data)) = (&mut kept, frame.data_ref()) {
+            kept.add(data);
+        }
+        frame
+    });
     let Some(text) = text else {
         while body.frame().await.transpose()?.is_some() {}
         return Ok(None);

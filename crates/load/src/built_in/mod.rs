@@ -1,7 +1,8 @@
 //! Built-in generator. It has an open model: each request starts at its planned time, however slowly the server responds.
 //!
 //! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each [`server`] has a [`pool`] of tasks, each of which
-//! performs one [`exchange`] at a time with [`http`], [`grpc`] or [`tcp`]. [`reload`] and [`token`] keep the credentials current.
+//! performs one [`exchange`] at a time with [`http`], [`grpc`] or [`tcp`]. [`reload`] and [`token`] keep the credentials current, and an
+//! [`observer`] reports the responses for the comparison of a release.
 //!
 //! This folder may use the configuration and the recorder.
 
@@ -11,6 +12,7 @@ mod exchange;
 mod grpc;
 mod http;
 mod nat;
+mod observer;
 mod pool;
 mod ports;
 mod reload;
@@ -38,6 +40,7 @@ use crate::{
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
 use exchange::Client;
+use observer::Observer;
 use pool::{Job, Pool};
 use request::{Call, Mix, Prepared};
 use schedule::Schedule;
@@ -71,6 +74,8 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
     let token = if let Some(Auth::OAuth2(login)) = &load.auth { Some(Token::new(login, load)?) } else { None };
     let mut pools: Vec<Rc<Pool>> = Vec::new();
     let mut targets = Vec::new();
+    let mut observers =
+        if config.compares_responses { Observer::for_load(load, recorder) } else { Vec::new() }.into_iter();
     for request in &load.requests {
         let prepared =
             Prepared::new(request, load).map_err(|problem| format!("request {}: {problem}", request.name))?;
@@ -81,7 +86,7 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
             let server = Server::new(prepared.origin.clone(), load, config.workers, Some(recorder))?;
             pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone()
         };
-        targets.push(Target { request: Rc::new(prepared), pool });
+        targets.push(Target { request: Rc::new(Prepared { observer: observers.next(), ..prepared }), pool });
     }
     let prepare = async {
         if config.waits_for_proxy {

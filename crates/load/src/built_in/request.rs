@@ -1,13 +1,15 @@
 //! Requests of the built-in generator: which one is next, and what it contains.
 
-use std::time::Instant;
+use std::{rc::Rc, time::Instant};
 
 use http_body_util::Full;
 use hyper::body::Bytes;
 
 use super::{
     exchange::{Client, Success},
-    grpc, http, tcp,
+    grpc, http,
+    observer::Observer,
+    tcp,
 };
 use crate::recorder::Failure;
 use soak_analysis::load::cause;
@@ -49,6 +51,7 @@ pub(super) struct Prepared {
     pub name: String,
     pub origin: Origin,
     pub call: Call,
+    pub observer: Option<Rc<Observer>>,
 }
 
 impl Prepared {
@@ -59,7 +62,7 @@ impl Prepared {
             Parsed::Grpc(parsed) => Call::Grpc(grpc::Call::new(parsed, &load.protocol)),
             Parsed::Tcp(parsed) => Call::Tcp(tcp::Call(parsed)),
         };
-        let prepared = Self { name: request.name.clone(), origin, call };
+        let prepared = Self { name: request.name.clone(), origin, call, observer: None };
         prepared.read_headers(request, load)?;
         Ok(prepared)
     }
@@ -108,8 +111,8 @@ impl Prepared {
         let seed = fastrand::u64(..);
         // Each task has room for the largest of these futures.
         match &self.call {
-            Call::Http(call) => call.send(client, number, seed).await,
-            Call::Grpc(call) => Box::pin(call.send(client, number, seed)).await,
+            Call::Http(call) => call.send(client, number, seed, self.observer.as_ref()).await,
+            Call::Grpc(call) => Box::pin(call.send(client, number, seed, self.observer.as_deref())).await,
             Call::Tcp(call) => Box::pin(call.send(&client.server, number, seed, deadline)).await,
         }
     }

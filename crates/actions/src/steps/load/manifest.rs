@@ -55,6 +55,8 @@ pub struct Assignment {
     pub origin: Option<i64>,
     /// Whether a check or an expression reads the results of the load.
     pub is_judged: bool,
+    /// Whether the run compares the responses of a release.
+    pub compares_responses: bool,
     /// User that an earlier worker has found to own the script.
     pub user: Option<u32>,
     /// Request names that checks read.
@@ -96,6 +98,7 @@ pub fn worker_manifest(
         duration: plan.duration.map(soak_api::Duration::as_std),
         repeats: plan.repeats,
         is_judged: assignment.is_judged,
+        compares_responses: assignment.compares_responses,
         can_change_user: !sets_user(&spec) && assignment.user.is_none(),
         waits_for_proxy: spec.template.as_ref().is_some_and(|it| it["spec"]["containers"].get(1).is_some()),
         directory: spec.script().map(|_| PROGRAM_DIRECTORY.into()),

@@ -20,7 +20,10 @@ use tokio::sync::OnceCell;
 use tonic::Code;
 use tonic_health::pb::{HealthCheckResponse, health_check_response::ServingStatus};
 
-use super::exchange::{Client, Success};
+use super::{
+    exchange::{Client, Success},
+    observer::Observer,
+};
 use crate::recorder::Failure;
 use schema::Schema;
 use soak_analysis::load::cause;
@@ -75,7 +78,13 @@ impl Call {
     }
 
     /// Sends that call.
-    pub async fn send(&self, client: &Client, number: u64, seed: u64) -> Result<Success, Failure> {
+    pub async fn send(
+        &self,
+        client: &Client,
+        number: u64,
+        seed: u64,
+        observer: Option<&Observer>,
+    ) -> Result<Success, Failure> {
         let Description { schema, .. } = self.describe(client).await?;
         let body = self.body(client, number, seed).await?;
         let reply = wire::exchange(client, || self.request.head.build(number, seed, body.clone())).await?;
@@ -84,6 +93,9 @@ impl Call {
         }
         if reply.status.code() == Code::Ok {
             self.judge(client, schema, &reply).await?;
+        }
+        if let Some(observer) = observer {
+            observer.count(&cause::grpc(reply.status.code() as u16));
         }
         Ok(Success::Expected)
     }

@@ -4,6 +4,7 @@ mod clients;
 mod credentials;
 mod grpc;
 mod grpc_libraries;
+mod observer;
 mod tcp;
 
 use std::{
