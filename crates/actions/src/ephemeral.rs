@@ -98,6 +98,11 @@ impl<'a> Target<'a> {
         self.spec.image.as_deref().unwrap_or_default()
     }
 
+    /// Returns the digest of the image that the node has started. The name before it can be that of any repository with this image.
+    pub(crate) fn digest(&self) -> Option<&'a str> {
+        self.status?.image_id.rsplit('@').next().filter(|digest| !digest.is_empty())
+    }
+
     pub(crate) fn is_ready(&self) -> bool {
         self.status.is_some_and(|status| status.ready)
     }

@@ -11,6 +11,7 @@ mod backoff;
 pub mod checkpoint;
 pub mod duration;
 pub mod format;
+pub mod gitops;
 pub mod limits;
 pub mod mesh;
 mod metric_name;

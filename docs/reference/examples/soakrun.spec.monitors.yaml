@@ -45,6 +45,7 @@ monitors:
         keepFiringFor: 30s
         severity: Critical
         policy: FailRun
+        message: the shop can no longer spare a pod
   - name: errors
     promql:
       url: http://prometheus.monitoring.svc:9090

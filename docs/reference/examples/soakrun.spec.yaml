@@ -38,6 +38,7 @@ spec:
         accept: {reason: issue 412, until: "2027-01-31", max: 25%}
     coverage:
       - {name: retried, expression: steps.users.outputs.retries > 0, minCycles: 3}
+    release: {phase: outage, comparedWith: [switch], monitor: pods, container: web, accept: ["GET /items: [].price"]}
     notTested: [the loss of a zone (because the cluster has only one)]
     baseline: {run: release-1, ignore: [Versions]}   # or lastRuns: 7, or path: release-1/UID/a1
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle

@@ -110,7 +110,17 @@ async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number
     if worker.last_tick == 0 && worker.stop_requested_at.is_none() {
         let origin = load.activation.as_ref().and_then(|activation| activation.origin);
         let (is_judged, user) = (plan.judges(&load.name), load.user);
-        let assignment = Assignment { run_attempt: status.attempt, number, index, origin, is_judged, user, names };
+        let compares_responses = plan.release_of(&load.name).is_some();
+        let assignment = Assignment {
+            run_attempt: status.attempt,
+            number,
+            index,
+            origin,
+            is_judged,
+            compares_responses,
+            user,
+            names,
+        };
         let scope = soak_plan::scope(&plan, &run, status);
         match worker_manifest(&supervisor.run, step, &scope, &ctx.step_settings, &assignment) {
             Ok(manifest) if supervisor.create(&manifest, &ctx.step_settings.pull_secrets).await => {}
@@ -142,6 +152,9 @@ fn redact(tick: &mut Tick, redactor: &Redactor, known: &[String]) {
     for (name, tally) in std::mem::take(&mut tick.requests) {
         let name = if known.contains(&name) { name } else { redactor.redact_cut(name, Tick::MAX_NAME_BYTES) };
         tick.requests.entry(name).or_default().merge(&tally);
+    }
+    for responses in tick.responses.values_mut() {
+        responses.shape.remove_fields(&|name| redactor.redact(name.to_owned()) != name);
     }
     for (metric, threshold) in std::mem::take(&mut tick.thresholds) {
         tick.thresholds.entry(redactor.redact(metric)).or_default().merge(&threshold);

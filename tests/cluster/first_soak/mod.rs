@@ -1,6 +1,7 @@
 //! The way from a workload to the cause of a failure: generated roles, evidence from the system, and the report.
 
 mod evidence;
+mod gate;
 mod options;
 mod owners;
 mod roles;

@@ -10,7 +10,7 @@ use soak_api::checkpoint::RunPhase;
 #[tokio::test]
 async fn fault_and_monitor_spare_other_pods_with_same_labels() {
     let namespace = Namespace::create("owners").await;
-    let _operator = Operator::start(&namespace);
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
     create_secret(&namespace).await;
     allow_faults(&namespace).await;
     let mut other = workload("Deployment", "shop", "trap exit TERM; while :; do echo panic; sleep 1 & wait; done");

@@ -101,11 +101,15 @@ fn apply_manifest(cluster: &ControlPlane, release: &Release, name: &str) {
     cluster.kubectl(&["apply", "--validate=strict", "--filename", &manifest]);
     let needed = cluster.directory.join("roles.yaml");
     fs::write(&needed, stdout(cluster.plugin(&["rbac", "-f", &manifest]))).unwrap();
-    let changes = cluster.kubectl(&["auth", "reconcile", "--dry-run=client", "--output=json", "-f", needed.to_str().unwrap()]);
+    let changes =
+        cluster.kubectl(&["auth", "reconcile", "--dry-run=client", "--output=json", "-f", needed.to_str().unwrap()]);
     let rules = |role: &Value| (role["kind"] == "Role").then(|| role["rules"].clone());
-    let roles = serde_json::Deserializer::from_str(&changes).into_iter::<Value>();
-    let needed: Vec<Value> = roles.filter_map(|object| rules(&object.unwrap())).collect();
-    assert_eq!(json!(needed), json!([parse_json(&cluster.kubectl(&["get", "role", "soak-app", "--output=json"]))["rules"]]));
+    let objects = serde_json::Deserializer::from_str(&changes).into_iter::<Value>();
+    let needed: Vec<Value> = objects.filter_map(|object| rules(&object.unwrap())).collect();
+    assert_eq!(
+        json!(needed),
+        json!([parse_json(&cluster.kubectl(&["get", "role", "soak-app", "--output=json"]))["rules"]])
+    );
 }
 
 /// Without a node, the inspector is silent, so the run is judged on what it has stored.

@@ -2233,6 +2233,47 @@ spec:
                       type: string
                     maxItems: 8
                     type: array
+                  release:
+                    description: Phases with a release and with the version before it. Each request of `spec.loads` must keep its status, its latency and the shape of its JSON.
+                    nullable: true
+                    properties:
+                      accept:
+                        description: 'Intended changes: a request such as `GET /cart` or its name, a field such as `price`, or both, as in `GET /items: [].price`.'
+                        items:
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                      comparedWith:
+                        description: Names of 1 to 3 phases in which the old version serves. The first one must precede the release, and its errors count for no check.
+                        items:
+                          maxLength: 100
+                          minLength: 1
+                          type: string
+                        maxItems: 3
+                        minItems: 1
+                        type: array
+                      container:
+                        description: Name of the container with that image. Defaults to the one that `kubectl exec` would choose, but no proxy of a service mesh.
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                      monitor:
+                        description: Name of a `podHealth` monitor whose pods prove which image each phase has measured.
+                        maxLength: 100
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      phase:
+                        description: Name of the phase in which the release serves.
+                        maxLength: 100
+                        minLength: 1
+                        type: string
+                    required:
+                    - comparedWith
+                    - phase
+                    type: object
                 type: object
               cycleTimeout:
                 description: Maximum duration of a cycle. A longer cycle fails. Defaults to 24h, plus the durations and timeouts that its phases and steps state.
@@ -3930,6 +3971,12 @@ spec:
                             maxLength: 32
                             nullable: true
                             type: string
+                          message:
+                            description: Text that explains the alert. Defaults to the condition.
+                            maxLength: 160
+                            minLength: 1
+                            nullable: true
+                            type: string
                           name:
                             description: Name of the alert, such as `QueueStuck`.
                             maxLength: 40
@@ -3938,12 +3985,13 @@ spec:
                             type: string
                           policy:
                             default: Record
-                            description: 'Effect of the alert on the run. `Record` (default): none. `FailCycle`: each cycle during which the alert fires fails. `FailRun`: as `FailCycle`, and the run fails after that cycle. `Abort`: the run is aborted immediately.'
+                            description: 'Effect of the alert on the run. `Record` (default): none. `FailCycle`: each cycle during which the alert fires fails. `FailRun`: as `FailCycle`, and the run fails after that cycle. `Abort`: the run is aborted immediately. `Invalidate`: the run ends immediately as inconclusive.'
                             enum:
                             - Record
                             - FailCycle
                             - FailRun
                             - Abort
+                            - Invalidate
                             - record
                             - failCycle
                             - failRun
@@ -4273,6 +4321,7 @@ spec:
                           - FailCycle
                           - FailRun
                           - Abort
+                          - Invalidate
                           - record
                           - failCycle
                           - failRun
@@ -4538,6 +4587,7 @@ spec:
                           - FailCycle
                           - FailRun
                           - Abort
+                          - Invalidate
                           type: string
                         selector:
                           description: Label selector for the pods. Defaults to all pods.

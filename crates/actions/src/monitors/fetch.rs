@@ -44,7 +44,7 @@ use soak_net::{
     request::{RequestFailure, ServiceRequest, send},
 };
 use soak_plan::{
-    monitor::{Inspections, MAX_SUBJECTS, MonitorPlan, Source, Subject},
+    monitor::{ImageSource, Inspections, MAX_SUBJECTS, MonitorPlan, PodImage, Source, Subject},
     protocol::observations::CATCH_UP_TIME,
 };
 
@@ -68,6 +68,9 @@ pub(super) struct Fetcher {
     observed_until: DateTime<Utc>,
     logs: Option<LogWatch>,
     inspectors: Option<Inspectors>,
+    image_source: Option<ImageSource>,
+    /// Images of the pods of the last fetch, ordered by the names of the pods.
+    pub(super) images: Vec<PodImage>,
     /// Name of the monitor.
     name: String,
     /// Time at which the monitor last reported the warnings of a server.
@@ -89,6 +92,8 @@ impl Fetcher {
             observed_until,
             logs: None,
             inspectors: plan.finds_leaks().then(|| Inspectors::new(ctx, &plan.name, plan.interval.as_std())),
+            image_source: plan.images.clone(),
+            images: Vec::new(),
             name: plan.name.clone(),
             warned_at: None,
         }
@@ -150,6 +155,11 @@ impl Fetcher {
                 Ok(objects.map(|(cluster_name, objects)| {
                     let since = self.recent.advance(clock::now());
                     let selected = objects.iter().filter(|pod| filter.matches(&pod.metadata));
+                    if let Some(source) = &self.image_source {
+                        self.images =
+                            selected.clone().take(MAX_SUBJECTS).filter_map(|pod| pods::image(pod, source)).collect();
+                        self.images.sort_by(|one, other| one.pod.cmp(&other.pod));
+                    }
                     with_cluster(&cluster_name, selected.map(|pod| pods::subject(pod, since)).collect())
                 }))
             }

@@ -300,13 +300,15 @@ async fn run_monitor(
             observation.has_outage = has_outage;
             observation.lines.add(now, &lines);
             let has_new_obstacle = observation.inspections.update(fetcher.take_inspections());
+            let has_new_images = observation.images != fetcher.images;
+            observation.images.clone_from(&fetcher.images);
             // Each matching line counts in exactly one sample.
             let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
                 *failed_at = since.trunc_subsecs(3).min(*failed_at);
             }
-            has_changed || has_new_obstacle
+            has_changed || has_new_obstacle || has_new_images
         };
         if is_current && std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();

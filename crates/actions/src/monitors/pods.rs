@@ -4,7 +4,12 @@ use chrono::{DateTime, TimeDelta, Utc};
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use soak_plan::{monitor::Subject, protocol::observations::CATCH_UP_TIME};
+use crate::ephemeral::{self, Target};
+use soak_api::text;
+use soak_plan::{
+    monitor::{ImageSource, PodImage, Subject},
+    protocol::observations::CATCH_UP_TIME,
+};
 
 /// Time for which a restart is reported, so that a monitor with an interval of 30 s does not miss it.
 const RECENT_PERIOD: TimeDelta = TimeDelta::seconds(60);
@@ -52,6 +57,18 @@ pub(crate) fn containers(pod: &DynamicObject) -> Vec<&Value> {
         .filter_map(|field| status[*field].as_array())
         .flatten()
         .collect()
+}
+
+/// Returns the image of a pod, or `None` if it lacks the container.
+pub(super) fn image(object: &DynamicObject, source: &ImageSource) -> Option<PodImage> {
+    let pod = ephemeral::parse(object);
+    let target = Target::find(&pod, source.container.as_deref())?;
+    Some(PodImage {
+        pod: pod.metadata.name.clone()?,
+        image: text::cut(target.image(), text::MESSAGE),
+        digest: target.digest().map(|digest| text::cut(digest, text::MESSAGE)),
+        is_serving: super::usage::is_running(object) && pod.metadata.deletion_timestamp.is_none(),
+    })
 }
 
 /// Returns how often the containers have restarted.

@@ -85,6 +85,8 @@ pub struct Evidence {
     pub accepted: bool,
     /// Result of the search for leaks. Only set for the check of a `podLeaks` monitor.
     pub leak: Option<Box<LeakEvidence>>,
+    /// Operations of a release. Only set for the check `release/responses`.
+    pub release: Option<Box<super::ReleaseEvidence>>,
     /// Values of the phase that is judged, and then of those in `comparedWith`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub compared_phases: Vec<ComparedPhase>,
@@ -142,6 +144,11 @@ impl Evidence {
     /// Returns the [name of the quantity](quantity_name) that the check has measured.
     pub fn quantity(&self) -> String {
         quantity_name(&self.metric, self.of, &self.during)
+    }
+
+    /// Returns whether a release has changed a status or a shape. That explains failed requests, and any change of its costs.
+    pub fn breaks_responses(&self) -> bool {
+        self.release.as_ref().is_some_and(|release| release.breaks_responses)
     }
 
     /// Returns whether the numbers describe only a part of the run's time.
@@ -279,6 +286,9 @@ pub struct ChecksState {
     pub output_cycles: BTreeMap<String, OutputCycles>,
     /// Number of cycles in which each coverage condition was true, with its latest error.
     pub coverage: BTreeMap<String, (u32, Option<String>)>,
+    /// Images that the pods have run. Only set if a monitor proves the versions of a release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub versions: Option<Box<super::Versions>>,
     /// Measurements of earlier runs.
     pub baseline: BaselineData,
     /// Latest results.

@@ -8,7 +8,7 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use super::{Inspection, LoadStatus, RunState};
 
 /// Highest version of a checkpoint that this release can read.
-pub const LATEST_VERSION: u32 = 3;
+pub const LATEST_VERSION: u32 = 4;
 
 /// Maximum length of a checkpoint in bytes.
 pub(crate) const MAX_BYTES: usize = 512 * 1024;
@@ -28,6 +28,10 @@ pub enum CheckpointError {
 /// Returns the lowest version whose operators lose nothing of a state. An older operator ignores unknown fields, so each field without which
 /// it would continue the run wrongly needs a new version here. Runs that don't use the field keep working after a rollback.
 fn version(status: &RunState) -> u32 {
+    let has_versions = status.checks.as_ref().is_some_and(|checks| checks.versions.is_some());
+    if has_versions || status.loads.iter().any(|load| load.operations.is_some()) {
+        return 4;
+    }
     if !status.signals().is_empty() {
         return 3;
     }

@@ -321,6 +321,11 @@ pub struct Inspection {
 }
 
 impl Inspection {
+    /// Returns whether the container can fail a check. A leak of the version before a release must not block its fix.
+    pub fn is_judged(&self, old_images: &[String]) -> bool {
+        !self.is_exempt && !old_images.contains(&self.image)
+    }
+
     /// Minimum factor by which the time until the next forced collection exceeds the pause of the last one.
     pub const MIN_REST_FACTOR: u32 = 30;
     /// Returns the series of a resource.

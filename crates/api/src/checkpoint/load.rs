@@ -288,6 +288,9 @@ pub struct LoadStatus {
     /// Health of the last seconds. Unset unless a step waits for the recovery of the load.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub health: Option<Box<super::LoadHealth>>,
+    /// Requests of the phases that are compared. Unset unless the run has a release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operations: Option<Box<super::Operations>>,
     /// Thresholds of a k6 script with their samples, by metric.
     pub thresholds: BTreeMap<String, Threshold>,
     /// Time that these samples cover.
@@ -325,6 +328,7 @@ impl LoadStatus {
             results.requests = BTreeMap::from([(OTHER.to_owned(), results.total())]);
         }
         self.thresholds.values_mut().for_each(Threshold::forget_distribution);
+        self.operations.iter_mut().for_each(|operations| operations.periods.clear());
         (self.faults, self.timeline) = (Vec::new(), Timeline::default());
     }
 }

@@ -31,6 +31,7 @@ mod load_health;
 mod monitor;
 mod notification;
 mod reading;
+mod release;
 mod residue;
 mod results;
 mod section;
@@ -52,6 +53,7 @@ pub use load_health::{LoadHealth, LoadSecond};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use reading::{Reading, SiteChange, WaitGroup, Waits};
+pub use release::{ComparedOperation, Images, OperationFigures, Operations, PhasePods, ReleaseEvidence, Versions};
 pub use residue::{CalmChange, EndedFault, Ledger, Residue, ResidueEvidence, Residues, Rise, RisenSite};
 pub use section::{
     FailedPods, Failure, FailureClass, FaultShortfall, OutputValue, PhaseStatus, PreviousAttempt, Repetitions,

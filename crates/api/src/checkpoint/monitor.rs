@@ -134,6 +134,10 @@ pub struct MonitorStatus {
     /// Worst container of a `podLeaks` monitor while the loads were paused.
     #[schemars(skip)]
     pub idle: Option<super::IdleCpu>,
+    /// Images of the version before a release. A `podLeaks` monitor measures their containers, but doesn't judge them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub old_images: Vec<String>,
 }
 
 /// State of all monitors.

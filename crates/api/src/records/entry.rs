@@ -72,6 +72,7 @@ impl From<&SummaryRecord> for HistoryEntry {
             let mut check = check.clone();
             check.status.message = text::cut(&check.status.message, MAX_MESSAGE);
             check.evidence.periods.clear();
+            check.evidence.release.iter_mut().for_each(|release| release.operations.clear());
             for residue in check.evidence.leak.iter_mut().flat_map(|leak| &mut leak.residues) {
                 residue.message = text::cut(&residue.message, MAX_MESSAGE);
             }

@@ -39,7 +39,8 @@ impl RunState {
         let busy = pauses.filter(|idle| idle.state == IdleState::HasTraffic).map(|IdleCpu { pod, .. }| {
             format!("whether pod {pod} spins (because it stayed busy without requests, but had other traffic)")
         });
-        busy.chain(self.not_tested.iter().cloned()).collect()
+        let of_release = self.release_evidence().into_iter().flat_map(|release| &release.gaps);
+        busy.chain(of_release.chain(&self.not_tested).cloned()).collect()
     }
 }
 

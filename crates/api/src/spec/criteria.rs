@@ -18,6 +18,8 @@ pub const MAX_CHECKS: usize = 32;
 pub const MAX_NOT_TESTED: usize = 8;
 /// Maximum number of phases with which a check compares its own.
 pub const MAX_COMPARED_PHASES: usize = 3;
+/// Maximum number of intended changes of a release.
+pub const MAX_ACCEPTED_CHANGES: usize = 64;
 /// Maximum number of coverage conditions per run.
 pub const MAX_COVERAGE: usize = 16;
 
@@ -53,10 +55,37 @@ pub struct Criteria {
     /// Earlier runs for checks with the statistic `Change`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Box<Baseline>>,
+    /// Phases with a release and with the version before it. Each request of `spec.loads` must keep its status, its latency and the
+    /// shape of its JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<Box<Release>>,
     /// Parts of a soak that this spec leaves out, each with its reason. The verdict names them, so that a success doesn't promise too much.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_NOT_TESTED), inner(length(min = 1, max = 256)))]
     pub not_tested: Vec<String>,
+}
+
+/// Comparison of a release with the version before it.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Release {
+    /// Name of the phase in which the release serves.
+    #[schemars(length(min = 1, max = 100))]
+    pub phase: String,
+    /// Names of 1 to 3 phases in which the old version serves. The first one must precede the release, and its errors count for no check.
+    #[schemars(length(min = 1, max = MAX_COMPARED_PHASES), inner(length(min = 1, max = 100)))]
+    pub compared_with: Vec<String>,
+    /// Name of a `podHealth` monitor whose pods prove which image each phase has measured.
+    #[schemars(length(min = 1, max = 100))]
+    pub monitor: Option<String>,
+    /// Name of the container with that image. Defaults to the one that `kubectl exec` would choose, but no proxy of a service mesh.
+    #[schemars(length(max = 1024))]
+    pub container: Option<String>,
+    /// Intended changes: a request such as `GET /cart` or its name, a field such as `price`, or both, as in `GET /items: [].price`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = MAX_ACCEPTED_CHANGES), inner(length(min = 1, max = 512)))]
+    pub accept: Vec<String>,
 }
 
 /// Thresholds for a statistic of a metric.

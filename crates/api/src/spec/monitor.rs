@@ -73,6 +73,8 @@ pub enum AlertPolicy {
     FailRun,
     /// The steps are stopped, and the run is cleaned up and aborted.
     Abort,
+    /// The steps are stopped, and the run is cleaned up and inconclusive, because it no longer tests what it should.
+    Invalidate,
 }
 
 /// Rule that fires an alert.
@@ -96,9 +98,14 @@ pub struct AlertRule {
     #[serde(default)]
     pub severity: Severity,
     /// Effect of the alert on the run. `Record` (default): none. `FailCycle`: each cycle during which the alert fires fails. `FailRun`: as
-    /// `FailCycle`, and the run fails after that cycle. `Abort`: the run is aborted immediately.
+    /// `FailCycle`, and the run fails after that cycle. `Abort`: the run is aborted immediately. `Invalidate`: the run ends
+    /// immediately as inconclusive.
     #[serde(default)]
     pub policy: AlertPolicy,
+    /// Text that explains the alert. Defaults to the condition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 160))]
+    pub message: Option<String>,
 }
 
 /// Selection of objects of one kind.

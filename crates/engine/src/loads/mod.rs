@@ -3,12 +3,13 @@
 //! A load in `spec.loads` and the load of a step differ only in when they are requested ([`Demand`]). [`workers`] keeps the requested
 //! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
 //! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records and expressions, and
-//! [`verdict`] judges them.
+//! [`verdict`] judges them. [`operations`] keeps those that the comparison of a release needs.
 //!
 //! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
 pub(crate) mod health;
 mod impact;
+mod operations;
 mod readiness;
 mod results;
 mod scripts;
@@ -31,7 +32,7 @@ use soak_api::{
 use soak_expr::Condition;
 use soak_plan::{
     Plan, StepKey, StepObservation, StepResult,
-    run::{LoadPlan, StepPlan},
+    run::{LoadPlan, ReleasePlan, StepPlan},
 };
 
 pub(super) use results::{describe_activity, variable};
@@ -75,6 +76,8 @@ enum Demand {
 struct Decision<'a, 'c> {
     plan: &'a LoadPlan,
     step: &'a StepPlan,
+    /// Release whose responses the load compares.
+    release: Option<&'a ReleasePlan>,
     load: &'a mut LoadStatus,
     activation: &'a mut Activation,
     /// Results that this decision adds.
@@ -162,6 +165,7 @@ fn advance_load<'a>(
     let mut decision = Decision {
         plan: load_plan,
         step,
+        release: plan.release_of(&load_plan.name),
         load,
         activation: &mut activation,
         added,

@@ -5,7 +5,7 @@
 use chrono::{DateTime, TimeDelta};
 
 use super::{Decision, ticks::RECENT};
-use soak_analysis::load::{SCRIPT, Tick};
+use soak_analysis::load::{SCRIPT, Tick, cause};
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure},
@@ -32,10 +32,18 @@ impl Decision<'_, '_> {
         }
         for (name, tally) in tick.requests.iter().filter(|_| !self.load.has_worked) {
             // A script can contain requests that are meant to fail, so any success counts for it.
-            let is_planned = self.plan.spec.script().is_none() && self.load.totals.requests.contains_key(name);
+            let is_planned = self.checks_each_name() && self.load.totals.requests.contains_key(name);
             let name = if is_planned { name.clone() } else { String::new() };
-            *self.load.first_requests.entry(name).or_default() |= tally.successes() > 0;
+            // A release can fix an operation, so any status shows that the load reaches the old version.
+            let is_status = |it: &String| cause::to_status(it).or_else(|| cause::to_grpc_code(it)).is_some();
+            let has_reached = self.release.is_some() && tally.causes.keys().any(is_status);
+            *self.load.first_requests.entry(name).or_default() |= tally.successes() > 0 || has_reached;
         }
+    }
+
+    /// Returns whether a request with each name must succeed at the start.
+    fn checks_each_name(&self) -> bool {
+        self.plan.spec.script().is_none() && self.release.is_none()
     }
 
     /// Updates the readiness of a load that is requested, and enforces its limits.
@@ -76,7 +84,10 @@ impl Decision<'_, '_> {
         let slots = &self.activation.slots;
         let elapsed = slots.iter().filter_map(|slot| slot.reported_until).max().map_or(0, |until| until - origin);
         let is_done = slots.iter().all(|slot| slot.is_done);
-        let expected = self.plan.spec.built_in().map_or(1, |common| common.requests.len());
+        let expected = match self.plan.spec.built_in() {
+            Some(common) if self.checks_each_name() => common.requests.len(),
+            _ => 1,
+        };
         let failing = self.load.first_requests.iter().find(|(_, has_succeeded)| !**has_succeeded);
         match failing {
             // The failures can be the effect of the fault.

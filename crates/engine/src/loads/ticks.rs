@@ -132,19 +132,17 @@ impl Decision<'_, '_> {
                 let causes = (failures > 0).then(|| (cause::OTHER.to_owned(), failures)).into_iter().collect();
                 self.add_requests(OTHER, &Tally { requests, failures, causes, ..Tally::default() });
             }
-            self.add_results(tick);
-            self.ticks.push(tick.clone());
             self.add_thresholds(tick);
             let is_in_fault = impact::overlap(self.faults, tick.from, tick.until) > 0;
             if let Some(health) = &mut self.load.health {
                 let due = if self.plan.spec.script().is_some() { 0 } else { tick.started.saturating_add(tick.dropped) };
                 health::add(health, tick, &Tally::sum(tick.requests.values()), due, is_in_fault);
             }
-            if is_in_fault {
-                self.added.in_faults.merge(Totals { requests: point.tally.requests, failures: point.tally.failures });
+            self.add_operations(tick, is_in_fault);
+            match self.excuse_known_errors(tick) {
+                Some(rest) => self.count(&rest, &Point::from(&*rest).tally, is_in_fault),
+                None => self.count(tick, &point.tally, is_in_fault),
             }
-            self.add_failures_to_phase(tick, point.tally.failures);
-            impact::add(self.load, self.faults, tick, &point.tally);
         }
         self.load.recent.discard_until(tick.until - RECENT);
         match &tick.end {
@@ -156,6 +154,17 @@ impl Decision<'_, '_> {
                 self.fail(message);
             }
         }
+    }
+
+    /// Adds the requests that checks judge. `total` is their sum.
+    fn count(&mut self, tick: &Arc<Tick>, total: &Tally, is_in_fault: bool) {
+        self.add_results(tick);
+        self.ticks.push(tick.clone());
+        if is_in_fault {
+            self.added.in_faults.merge(Totals { requests: total.requests, failures: total.failures });
+        }
+        self.add_failures_to_phase(tick, total.failures);
+        impact::add(self.load, self.faults, tick, total);
     }
 
     /// Returns whether the signal of an inspector can have failed the requests of a tick.

@@ -103,12 +103,11 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     let now = context.now;
     let sent = [&context.observations.signals[..], &alerts.signals].concat();
     let counts = |alert: &&Alert| signals::find_for_alert(plan, &sent, alert, now).is_none();
-    let mut firing = alerts.items.iter().filter(|alert| alert.state == AlertState::Firing).filter(counts);
-    let aborting = firing.find(|alert| alert.policy == AlertPolicy::Abort);
-    if let Some(alert) = aborting
-        && status.termination.is_none()
-    {
-        crate::terminate_for(as_cause(alert), status, Reason::Aborted, &describe_alert(alert), context);
+    let firing = alerts.items.iter().filter(|alert| alert.state == AlertState::Firing).filter(counts);
+    for (policy, reason) in [(AlertPolicy::Abort, Reason::Aborted), (AlertPolicy::Invalidate, Reason::Inconclusive)] {
+        if let Some(alert) = firing.clone().find(|alert| alert.policy == policy) {
+            crate::terminate_for(as_cause(alert), status, reason, &describe_alert(alert), context);
+        }
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
     for (monitor, observation) in observed.clone().filter(|(_, it)| !it.ended_conditions.is_empty()) {

@@ -227,6 +227,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
         return validate(status, context);
     }
     checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
+    checks::release::versions::advance(plan, status, context);
     leaks::residues::advance(plan, status, context);
     context.prolongs_pause = checks::cpu::spin::prolongs_pause(plan, status, context);
     if status.current_section.is_some() {

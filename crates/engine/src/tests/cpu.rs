@@ -166,7 +166,8 @@ fn version_must_exceed_both_other_phases_and_their_noise() {
     for (cores, outcome) in [
         ([0.010, 0.0115, 0.010], Outcome::Succeeded),
         ([0.010, 0.005, 0.010], Outcome::Succeeded),
-        ([0.010, 0.014, 0.015], Outcome::Succeeded),
+        ([0.010, 0.0115, 0.015], Outcome::Succeeded),
+        ([0.010, 0.017, 0.020], Outcome::Inconclusive),
         ([0.010, 0.019, 0.015], Outcome::Inconclusive),
         ([0.010, 0.030, 0.015], Outcome::Failed),
     ] {

@@ -17,6 +17,7 @@ mod notifications;
 mod object_store;
 mod plans;
 mod properties;
+mod release;
 mod residues;
 mod setup;
 mod signals;

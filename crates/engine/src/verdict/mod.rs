@@ -117,6 +117,8 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
                 (reason, format!("{message}; {}", note.message))
             }
         });
+    let remarks = status.release_evidence().into_iter().flat_map(|release| &release.remarks);
+    let message = remarks.fold(message, |message, remark| format!("{message}; {remark}"));
     let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
     let message = match &status.omissions()[..] {
         [] => message,
@@ -157,7 +159,8 @@ fn tests_no_work(plan: &Plan) -> bool {
 fn apply_checks(reason: Reason, message: String, status: &RunState) -> Conclusion {
     let results = status.check_results();
     let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
-    let (failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
+    let (mut failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
+    failed.sort_by_key(|check| !check.evidence.breaks_responses());
     let explain = |CheckResult { status, .. }: &CheckResult, verb: &str| {
         format!("check {} {verb}: {}", status.name, status.message)
     };

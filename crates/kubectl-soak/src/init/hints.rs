@@ -1,6 +1,7 @@
 //! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
 
 use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release};
+use soak_api::gitops::Tool;
 
 /// Maximum number of operations that a hint names for one reason. The manifest lists all.
 const MAX_NAMED: usize = 3;
@@ -17,7 +18,11 @@ impl Design<'_> {
             (None, Ok(traffic)) => traffic.describe(),
             (None, Err(cause)) => format!("The soak sends no load and tests no work, because {cause}."),
         }];
-        lines.extend(self.outage().map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")));
+        lines.extend(
+            self.outage()
+                .or_else(|| self.rollout_outage())
+                .map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")),
+        );
         if let Some(obstacle) = &self.workload.inspection_obstacle {
             lines.push(if self.has_growth_check() {
                 format!("The leak check sees only the working set and names no function, because {obstacle}.")
@@ -37,12 +42,34 @@ impl Design<'_> {
     }
 
     pub(super) fn describe_release(&self) -> Vec<String> {
-        let Some(Release { old_image, image, .. }) = &self.release else { return Vec::new() };
+        let Some(release @ Release { old_image, image, .. }) = &self.release else { return Vec::new() };
         let minutes = self.times.total_seconds.div_ceil(60);
         let mut lines = vec![
-            format!("The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."),
-            "Caution: the rollback restores the image, but no data that the new one has migrated. Pause GitOps that would undo the rollout.".into(),
+            format!(
+                "The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."
+            ),
+            "Caution: the rollback restores the image, but no data that the new one has migrated.".into(),
+            match release.gitops {
+                Some(Tool { name, feature }) => {
+                    format!("Warning: {name} manages the workload. Suspend its {feature}, or the run is inconclusive.")
+                }
+                None => "Pause GitOps that would undo the rollout.".into(),
+            },
         ];
+        let kinds = [("init container", &release.init_containers), ("container", &release.containers)];
+        let all: Vec<String> =
+            kinds.iter().flat_map(|(kind, names)| names.iter().map(move |name| format!("{kind} {name}"))).collect();
+        if all.len() > 1 {
+            lines.push(format!(
+                "These have the old image, so they all get the new one, and their migrations really run: {}.",
+                all.join(", ")
+            ));
+        }
+        if release.can_move {
+            lines.push(format!(
+                "Warning: new pods pull {old_image} again. If that tag has moved, the first restart deploys what it names now, and the run ends without a verdict."
+            ));
+        }
         if self.shape.schedule.is_some() {
             lines.push(format!(
                 "Warning: each run of the schedule tests this one release. When the workload no longer has {old_image}, the runs end without a verdict."

@@ -25,7 +25,7 @@ use crate::{error::CliError, report::ReportError};
 use faults::{Faults, Selection};
 use release::Release;
 use script::Script;
-use soak_api::text;
+use soak_api::{spec::criteria::MAX_ACCEPTED_CHANGES, text};
 use soak_plan::schedule::CronSchedule;
 use timetable::Timetable;
 use traffic::Traffic;
@@ -45,6 +45,8 @@ const MAX_MEASURED_REPLICAS: u64 = 12;
 const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum length of the name of a workload in the names of the generated objects.
 const MAX_NAME: usize = 40;
+
+const HEADLESS: &str = "clients keep the old addresses of a headless Service";
 
 /// Generated soak, without its roles.
 pub struct Soak {
@@ -103,7 +105,10 @@ impl<'a> Design<'a> {
             return Err(format!("--schedule: {}", error.problem));
         }
         if workload.replicas() == 0 {
-            return Err(format!("{} {} has no pods; scale it up first", workload.kind, workload.name));
+            return Err(format!(
+                "{} {} has no pods; if Argo Rollouts or Flagger manages it, follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md), and otherwise scale it up",
+                workload.kind, workload.name
+            ));
         }
         let traffic = match ports::choose(workload, shape.port.as_deref()) {
             Err(problem) if shape.port.is_some() => return Err(format!("--port: {problem}")),
@@ -117,7 +122,10 @@ impl<'a> Design<'a> {
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = shape.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
         let name = text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
-        let release = shape.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
+        if shape.accept.len() > MAX_ACCEPTED_CHANGES {
+            return Err(format!("--accept: must be given at most {MAX_ACCEPTED_CHANGES} times"));
+        }
+        let release = shape.new_image.as_ref().map(|image| Release::new(workload, image, &shape.accept)).transpose();
         let (script, release) = (shape.read_script()?, release.map_err(|problem| format!("--new-image: {problem}"))?);
         // A release replaces the pods anyway.
         let selection =
@@ -136,12 +144,27 @@ impl<'a> Design<'a> {
 
     /// Returns why even a flawless program loses requests while its pods are replaced.
     fn outage(&self) -> Option<&'static str> {
-        let is_headless = self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless);
         match self.workload.replicas() {
-            _ if !self.has_load() || !self.faults.replaces_pods() && self.release.is_none() => None,
+            _ if !self.has_load() || !self.faults.replaces_pods() => None,
             1 => Some("there is only one pod"),
-            _ => is_headless.then_some("clients keep the old addresses of a headless Service"),
+            _ => self.is_headless().then_some(HEADLESS),
         }
+    }
+
+    /// Returns the same for the rollouts of a release.
+    fn rollout_outage(&self) -> Option<&'static str> {
+        if !self.has_load() || self.release.is_none() {
+            return None;
+        }
+        if self.workload.updates_with_outage() {
+            Some("the update strategy leaves no ready pod")
+        } else {
+            self.is_headless().then_some(HEADLESS)
+        }
+    }
+
+    fn is_headless(&self) -> bool {
+        self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless)
     }
 
     fn has_growth_check(&self) -> bool {

@@ -24,6 +24,9 @@ pub struct Shape {
     /// Image of a release. The soak rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
     #[arg(long, value_name = "IMAGE")]
     pub new_image: Option<String>,
+    /// Intended change of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price".
+    #[arg(long, value_name = "CHANGE", requires = "new_image", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub accept: Vec<String>,
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub schedule: Option<String>,

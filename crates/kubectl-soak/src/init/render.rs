@@ -20,6 +20,9 @@ const RATE_PER_WORKER: u32 = 2_000;
 const MIN_RATE_FOR_P99: u32 = 5;
 /// Time for slow rollouts, after which the old image returns even if its run hangs.
 const RELEASE_MARGIN_SECONDS: u64 = 7_200;
+/// Time after which a Service sends requests to a ready pod, and after which the clients of a headless one do, in seconds.
+const ENDPOINT_SECONDS: u64 = 5;
+const HEADLESS_SECONDS: u64 = 40;
 const MEBIBYTE: f64 = 1_048_576.0;
 
 /// Returns the run or the schedule.
@@ -33,6 +36,11 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     let lifetime = serve + if release.is_some() { WARM_UP_SECONDS } else { 0 };
     let omitted: usize = traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
     let operations = (omitted > 0).then(|| format!("{omitted} of the operations of the API (the manifest lists them)"));
+    let settle = match design.rollout_outage() {
+        None => 0,
+        Some(_) if design.is_headless() => HEADLESS_SECONDS,
+        Some(_) => ENDPOINT_SECONDS,
+    };
     let owner = flow(&json!(workload.owner()));
     let environment = environment()?;
     let values = context! {
@@ -49,7 +57,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         calm => Duration::from_secs(times.calm_seconds).to_string(),
         pause => Duration::from_secs(PAUSE_SECONDS).to_string(),
         release => minijinja::Value::from(Serde(release)),
-        warm_up => Duration::from_secs(WARM_UP_SECONDS).to_string(),
+        warm_up => Duration::from_secs(WARM_UP_SECONDS - settle).to_string(),
         release_limit => Duration::from_secs(2 * times.total_seconds + RELEASE_MARGIN_SECONDS).to_string(),
         token => minijinja::Value::from(Serde(&shape.token_from)),
         secret_headers => minijinja::Value::from(Serde(&shape.header_from)),
@@ -62,6 +70,8 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         script => minijinja::Value::from(Serde(script)),
         dependencies => minijinja::Value::from(Serde(dependencies::find(workload))),
         outage => design.outage(),
+        rollout_outage => design.rollout_outage(),
+        settle => Duration::from_secs(settle).to_string(),
         object => format!("{{apiVersion: apps/v1, kind: {}, name: {}}}", workload.kind, scalar(&workload.name)),
         pods => format!("selector: {}, owner: {owner}", flow(&json!(workload.pods.selector))),
         selector => flow(&json!(workload.pods.selector)),

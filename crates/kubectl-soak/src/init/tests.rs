@@ -458,30 +458,39 @@ fn phases(run: &Value) -> String {
 #[test]
 fn release_is_measured_between_two_periods_of_old_version() {
     let (run, hints) = generate(&shop(), &release(None));
-    assert_eq!(phases(&run), "prepare old rollout new rollback after-rollback");
+    assert_eq!(phases(&run), "prepare warm-up-old old rollout warm-up-new new rollback warm-up-again after-rollback");
     assert!(hints.contains("about 10 minutes") && hints.contains("no data that the new one has migrated"), "{hints}");
     let checks = run["spec"]["criteria"]["checks"].as_array().unwrap();
     let compared = checks.iter().filter(|check| check["comparedWith"]["phases"] == json!(["old", "after-rollback"]));
-    assert_eq!(compared.count(), 4);
+    assert_eq!(compared.count(), 2);
     assert!(checks[0].get("outside").is_none(), "no request may fail in the rollout");
-    assert_eq!(
-        run["spec"]["monitors"][1]["podLeaks"]["image"], "example/shop:1.43",
-        "a leak of the old version must not block its fix"
-    );
+    let compared =
+        json!({"phase": "new", "comparedWith": ["old", "after-rollback"], "monitor": "health", "container": "web"});
+    assert_eq!(run["spec"]["criteria"]["release"], compared);
 
     let (run, _) = generate(&shop(), &release(Some("all")));
-    assert_eq!(phases(&run), "prepare old rollout new faults calm restart kill rollback after-rollback");
+    assert_eq!(
+        phases(&run),
+        "prepare warm-up-old old rollout warm-up-new new faults calm restart kill rollback warm-up-again after-rollback"
+    );
 }
 
 #[test]
 fn release_works_for_each_kind_of_workload() {
     let mut single = shop();
     single.pods.replicas = 1;
-    let (run, _) = generate(&single, &release(None));
-    assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phases": ["prepare", "rollout", "rollback"]}));
+    let mut recreated = shop();
+    recreated.pods.strategy = Strategy::Recreate;
+    let excused =
+        |workload: &Workload| generate(workload, &release(None)).0["spec"]["criteria"]["checks"][0]["outside"].clone();
+    assert_eq!(excused(&single), Value::Null, "a Deployment starts the next pod first");
+    for workload in [&recreated, &Workload { kind: Kind::StatefulSet, ..single.clone() }] {
+        assert_eq!(excused(workload), json!({"phases": ["prepare", "rollout", "rollback"]}));
+    }
     let uninspected = Workload { inspection_obstacle: Some("a policy forbids it".into()), ..shop() };
     for workload in [
         single,
+        recreated,
         uninspected,
         Workload { services: Vec::new(), ..shop() },
         Workload { kind: Kind::StatefulSet, ..shop() },
@@ -503,6 +512,12 @@ fn release_that_can_test_nothing_is_refused() {
     assert!(error(&workload, "shop:2' || true").contains("must be the reference of an image"));
     workload.pods.strategy = Strategy::OnDelete;
     assert!(error(&workload, "shop:2").contains("would replace no pod"));
+    let spec = json!({"replicas": 2, "selector": {}, "template": workload.pods.template, "updateStrategy": {"rollingUpdate": {"partition": 1}}});
+    workload.pods = typed::<k8s_openapi::api::apps::v1::StatefulSet>(json!({"spec": spec})).into();
+    assert!(error(&workload, "shop:2").contains("has a partition"));
+    assert!(!phases(&generate(&workload, &Shape::default()).0).contains("restart"));
+    workload.pods.replicas = 0;
+    assert!(error(&workload, "shop:2").contains("Gate a canary"));
 }
 
 #[test]
@@ -511,4 +526,31 @@ fn scheduled_release_warns_and_checks_old_image_first() {
     assert!(hints.contains("Warning: each run of the schedule tests this one release"), "{hints}");
     assert_eq!(schedule["spec"]["runTemplate"]["spec"]["setup"][1]["name"], "image-is-still-old");
     assert!(!generate(&shop(), &release(None)).1.contains("Warning"));
+}
+
+#[test]
+fn release_reaches_all_containers_with_old_image_and_names_its_risks() {
+    let container = |name: &str, image: &str| json!({"name": name, "image": image, "imagePullPolicy": "Always"});
+    let pod = json!({
+        "initContainers": [container("migrate", "shop:1"), container("wait", "busybox:1")],
+        "containers": [container("shop", "shop:1"), container("jobs", "shop:1"), container("proxy", "envoy:1")],
+    });
+    let metadata = json!({"annotations": {"argocd.argoproj.io/tracking-id": "shop"}});
+    let pods = typed::<Deployment>(
+        json!({"metadata": metadata, "spec": {"replicas": 2, "selector": {}, "template": {"spec": pod}}}),
+    )
+    .into();
+    let (run, hints) =
+        generate(&Workload { pods, ..shop() }, &Shape { accept: vec!["GET /items: [].price".into()], ..release(None) });
+    let patch = &run["spec"]["phases"][3]["steps"][0]["resource"]["manifest"]["spec"]["patch"]["patch"]["spec"]["template"]
+        ["spec"];
+    let new = |name: &str| json!({"name": name, "image": "example/shop:1.43"});
+    assert_eq!(*patch, json!({"initContainers": [new("migrate")], "containers": [new("shop"), new("jobs")]}));
+    for part in
+        ["init container migrate, container shop, container jobs", "new pods pull shop:1 again", "Argo CD manages"]
+    {
+        assert!(hints.contains(part), "{hints}");
+    }
+    assert!(run["spec"]["monitors"][1]["alerts"][0]["message"].as_str().unwrap().starts_with("Argo CD has restored"));
+    assert_eq!(run["spec"]["criteria"]["release"]["accept"], json!(["GET /items: [].price"]));
 }

@@ -1,6 +1,10 @@
 //! Weaknesses that the manifest of a workload shows, each with the step that will prove it.
 
-use super::{Design, ports::has_clients, workload::Kind};
+use super::{
+    Design,
+    ports::has_clients,
+    workload::{Kind, Strategy},
+};
 
 /// Returns one or two sentences for each weakness. Without a load, no step can show that requests fail.
 pub(super) fn find(design: &Design<'_>) -> Vec<String> {
@@ -22,6 +26,11 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
             format!("The step {step} shows it once you add a load.")
         }
     };
+    let effect = if workload.pods.strategy == Strategy::Partitioned {
+        "spares the pods below the partition"
+    } else {
+        "replaces no pod"
+    };
     let mut found = Vec::new();
     let mut add = |is_weak: bool, weakness: &str, proof: &str| {
         found.extend(is_weak.then(|| format!("Weakness: {weakness}. {proof}")));
@@ -38,7 +47,7 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     );
     add(
         has_load
-            && design.outage().is_none()
+            && if design.release.is_some() { design.rollout_outage() } else { design.outage() }.is_none()
             && container.and_then(|it| it.lifecycle.as_ref()).is_none_or(|it| it.pre_stop.is_none()),
         "There is no preStop hook, so a pod can stop while the Service still sends it requests",
         &fails(restart),
@@ -46,11 +55,15 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     add(
         serves && replicas > 1 && workload.updates_all_at_once(),
         "The update strategy stops all pods at the same time",
-        &fails(restart),
+        &if design.release.is_some() {
+            "The gate excuses the requests that fail then.".to_owned()
+        } else {
+            fails(restart)
+        },
     );
     add(
         !workload.can_restart(),
-        "A change of the template replaces no pod, so the soak has no rolling restart",
+        &format!("A change of the template {effect}, so the soak has no rolling restart"),
         &with_kill("The step kill replaces single pods."),
     );
     add(

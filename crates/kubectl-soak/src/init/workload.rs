@@ -25,7 +25,7 @@ use crate::{
     error::CliError,
 };
 use soak_api::{
-    mesh,
+    gitops, mesh,
     spec::{owner::Owner, selector},
 };
 use soak_expr::parse_quantity;
@@ -71,9 +71,13 @@ impl FromStr for WorkloadRef {
 /// Way in which a change of the template replaces the pods.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Strategy {
-    Rolling { max_unavailable: Option<IntOrString> },
+    Rolling {
+        max_unavailable: Option<IntOrString>,
+    },
     Recreate,
     OnDelete,
+    /// The `partition` of a `StatefulSet` holds back some pods.
+    Partitioned,
 }
 
 impl Strategy {
@@ -94,10 +98,11 @@ pub(super) struct Pods {
     pub replicas: i32,
     pub strategy: Strategy,
     pub is_paused: bool,
+    pub gitops: Option<gitops::Tool>,
 }
 
 impl From<Deployment> for Pods {
-    fn from(Deployment { spec, .. }: Deployment) -> Self {
+    fn from(Deployment { metadata, spec, .. }: Deployment) -> Self {
         let strategy = spec.strategy.unwrap_or_default();
         Self {
             selector: spec.selector,
@@ -108,28 +113,32 @@ impl From<Deployment> for Pods {
                 strategy.rolling_update.and_then(|it| it.max_unavailable),
             ),
             is_paused: spec.paused == Some(true),
+            gitops: gitops::find_tool(&metadata),
         }
     }
 }
 
 impl From<StatefulSet> for Pods {
-    fn from(StatefulSet { spec, .. }: StatefulSet) -> Self {
+    fn from(StatefulSet { metadata, spec, .. }: StatefulSet) -> Self {
         let strategy = spec.update_strategy.unwrap_or_default();
+        let rolling = strategy.rolling_update.unwrap_or_default();
         Self {
             selector: spec.selector,
             template: spec.template,
             replicas: spec.replicas.unwrap_or(0),
-            strategy: Strategy::new(
-                strategy.type_.as_deref(),
-                strategy.rolling_update.and_then(|it| it.max_unavailable),
-            ),
+            strategy: if rolling.partition > Some(0) {
+                Strategy::Partitioned
+            } else {
+                Strategy::new(strategy.type_.as_deref(), rolling.max_unavailable)
+            },
             is_paused: false,
+            gitops: gitops::find_tool(&metadata),
         }
     }
 }
 
 impl From<DaemonSet> for Pods {
-    fn from(DaemonSet { spec, status, .. }: DaemonSet) -> Self {
+    fn from(DaemonSet { metadata, spec, status }: DaemonSet) -> Self {
         let strategy = spec.update_strategy.unwrap_or_default();
         Self {
             selector: spec.selector,
@@ -140,6 +149,7 @@ impl From<DaemonSet> for Pods {
                 strategy.rolling_update.and_then(|it| it.max_unavailable),
             ),
             is_paused: false,
+            gitops: gitops::find_tool(&metadata),
         }
     }
 }
@@ -276,7 +286,7 @@ impl Workload {
 
     /// Returns whether a change of the template replaces the pods.
     pub(super) fn can_restart(&self) -> bool {
-        self.pods.strategy != Strategy::OnDelete && !self.pods.is_paused
+        !matches!(self.pods.strategy, Strategy::OnDelete | Strategy::Partitioned) && !self.pods.is_paused
     }
 
     /// Returns whether an update stops all pods at the same time.
@@ -287,8 +297,21 @@ impl Workload {
             Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => {
                 self.pods.replicas > 1 && *pods >= self.pods.replicas
             }
-            Strategy::Rolling { max_unavailable: None } | Strategy::OnDelete => false,
+            Strategy::Rolling { max_unavailable: None } | Strategy::OnDelete | Strategy::Partitioned => false,
         }
+    }
+
+    /// Returns whether an update has a time without a ready pod. A Deployment with one replica starts the next one first.
+    pub(super) fn updates_with_outage(&self) -> bool {
+        let replaces_only_pod = match &self.pods.strategy {
+            Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => *pods > 0,
+            // A Deployment rounds a percentage down, and the others round it up.
+            Strategy::Rolling { max_unavailable: Some(share) } => {
+                self.kind != Kind::Deployment && self.count(share) > Some(0)
+            }
+            _ => self.kind != Kind::Deployment,
+        };
+        self.updates_all_at_once() || self.replicas() == 1 && replaces_only_pod
     }
 
     /// Returns whether a label selector selects the pods.

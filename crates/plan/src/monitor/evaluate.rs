@@ -135,7 +135,11 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             Ok(true) => {
                 let prefix = sample.map_or_else(String::new, |sample| format!("value {sample}: "));
                 let error = request_error.as_ref().map_or_else(String::new, |error| format!("; {error}"));
-                let cause = matches.clone().unwrap_or_else(|| format!("{prefix}{}{error}", when.source()));
+                let cause = rule
+                    .message
+                    .clone()
+                    .or_else(|| matches.clone())
+                    .unwrap_or_else(|| format!("{prefix}{}{error}", when.source()));
                 matched_rules.push((index, text::cut(&cause, MAX_CAUSE_BYTES)));
                 None
             }
@@ -243,6 +247,8 @@ pub struct MonitorObservation {
     pub lines: MatchedLines,
     /// Results of the inspectors of a `podLeaks` monitor.
     pub inspections: Inspections,
+    /// Images of the pods. Empty unless they prove the versions of a release.
+    pub images: Vec<super::PodImage>,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -280,6 +286,7 @@ impl MonitorObservation {
             new_pods: PodSeries::new(MAX_POD_BUCKETS, width),
             lines: MatchedLines::default(),
             inspections: Inspections::default(),
+            images: Vec::new(),
             is_recorded: false,
         }
     }

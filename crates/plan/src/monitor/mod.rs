@@ -3,6 +3,7 @@
 //! This folder may use `soak-expr` and `soak-analysis`.
 
 mod evaluate;
+mod images;
 mod leaks;
 mod logs;
 mod plan;
@@ -14,6 +15,7 @@ mod usage;
 pub use evaluate::{
     ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate, to_sample,
 };
+pub use images::{ImageSource, PodImage};
 pub use leaks::{ContainerReadings, Inspections, MAX_INSPECTED_PODS, resources};
 pub use logs::{LogPatterns, MAX_MATCHED_LINES, MatchedLines};
 pub use plan::{MonitorPlan, RulePlan, Source, parse};

@@ -120,6 +120,8 @@ pub struct RulePlan {
     pub severity: Severity,
     /// Effect of the alert on the run.
     pub policy: AlertPolicy,
+    /// Text that explains the alert in place of its condition.
+    pub message: Option<String>,
 }
 
 /// Parsed monitor.
@@ -142,6 +144,8 @@ pub struct MonitorPlan {
     pub is_timed: bool,
     /// Periods in which the lines of a `podLogs` monitor don't match.
     pub ignored_periods: Vec<Period>,
+    /// Container whose images prove the versions of a release.
+    pub images: Option<super::ImageSource>,
 }
 
 impl MonitorPlan {
@@ -292,15 +296,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     {
         return Err(PlanError::new(format!("{path}.alerts"), format!("the name {} must be unique", duplicate.1.name)));
     }
-    rules.push(RulePlan {
-        name: Reason::MonitorFailed.into(),
-        when: None,
-        // A single failed evaluation is not reported, so the next one needs time to finish.
-        hold_duration: Duration::from_millis(u64::try_from(interval.as_std().as_millis() * 3 / 2).unwrap_or(u64::MAX)),
-        keep_firing_for: Duration::ZERO,
-        severity: Severity::Warning,
-        policy: AlertPolicy::Record,
-    });
+    rules.push(failure_rule(interval));
     Ok(MonitorPlan {
         name: name.clone(),
         cluster: cluster.clone(),
@@ -312,7 +308,22 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         keeps_subjects: false,
         is_timed: false,
         ignored_periods: Vec::new(),
+        images: None,
     })
+}
+
+/// Returns the rule that reports a failing monitor.
+fn failure_rule(interval: Duration) -> RulePlan {
+    RulePlan {
+        name: Reason::MonitorFailed.into(),
+        when: None,
+        // A single failed evaluation is not reported, so the next one needs time to finish.
+        hold_duration: Duration::from_millis(u64::try_from(interval.as_std().as_millis() * 3 / 2).unwrap_or(u64::MAX)),
+        keep_firing_for: Duration::ZERO,
+        severity: Severity::Warning,
+        policy: AlertPolicy::Record,
+        message: None,
+    }
 }
 
 /// Checks the fields of a source. Returns the invalid field with its problem.
@@ -330,7 +341,7 @@ fn check_source(source: &Source) -> Result<(), (String, String)> {
 }
 
 fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result<RulePlan, PlanError> {
-    let AlertRule { name, when, hold, keep_firing_for, severity, policy } = rule;
+    let AlertRule { name, when, hold, keep_firing_for, severity, policy, message } = rule;
     if name == Reason::MonitorFailed.as_str() {
         return Err(PlanError::new(
             format!("{path}.name"),
@@ -347,6 +358,7 @@ fn parse_rule(rule: &AlertRule, variables: &VariableNames, path: &str) -> Result
         keep_firing_for: keep_firing_for.unwrap_or(Duration::ZERO),
         severity: *severity,
         policy: *policy,
+        message: message.clone(),
     })
 }
 

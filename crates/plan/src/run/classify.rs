@@ -60,7 +60,8 @@ pub fn is_outage(reason: &Reason) -> bool {
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [Reason; 6] = [
+const INTERRUPTED: [Reason; 7] = [
+    Reason::Inconclusive,
     Reason::NoEffect,
     Reason::Aborted,
     Reason::Deleted,

@@ -33,6 +33,7 @@ pub struct CriteriaPlan {
     pub checks: Vec<CheckPlan>,
     pub coverage: Vec<CoveragePlan>,
     pub baseline: Option<Box<Baseline>>,
+    pub release: Option<super::ReleasePlan>,
     /// Parts of a soak that the spec leaves out.
     pub not_tested: Vec<String>,
 }
@@ -48,7 +49,7 @@ pub struct CoveragePlan {
 impl CriteriaPlan {
     /// Returns whether the verdict depends on checks or coverage conditions.
     pub const fn has_checks(&self) -> bool {
-        !self.checks.is_empty() || !self.coverage.is_empty()
+        !self.checks.is_empty() || !self.coverage.is_empty() || self.release.is_some()
     }
 
     /// Returns the checks, and those that collect the samples of the phases with which they are compared.
@@ -79,13 +80,23 @@ impl CriteriaPlan {
         loads: &[Arc<LoadPlan>],
         monitors: &mut [MonitorPlan],
     ) -> Result<Self, PlanError> {
-        let Criteria { min_success_rate, confidence, early_stop, checks: _, coverage: _, baseline, not_tested } =
-            &spec.criteria;
+        let Criteria {
+            min_success_rate,
+            confidence,
+            early_stop,
+            checks: _,
+            coverage: _,
+            baseline,
+            release,
+            not_tested,
+        } = &spec.criteria;
         if not_tested.len() > MAX_NOT_TESTED {
             return Err(PlanError::new("spec.criteria.notTested", format!("must have at most {MAX_NOT_TESTED} items")));
         }
         let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
         check_baseline(spec)?;
+        let release =
+            release.as_ref().map(|it| super::ReleasePlan::parse(it, &spec.loads, phases, monitors)).transpose()?;
         let mut unchecked_queries = 0;
         for monitor in monitors {
             monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));
@@ -106,6 +117,7 @@ impl CriteriaPlan {
             checks,
             coverage,
             baseline: baseline.clone(),
+            release,
             not_tested: not_tested.iter().map(|part| soak_api::text::cut(part, soak_api::text::MESSAGE)).collect(),
         };
         let rate = parsed.min_success_rate.is_some();

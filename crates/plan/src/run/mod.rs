@@ -17,6 +17,7 @@ pub mod names;
 pub(crate) mod notifications;
 mod phase;
 mod references;
+mod release;
 mod repairs;
 pub mod scope;
 mod step;
@@ -55,6 +56,7 @@ pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
 pub use for_each::StepItem;
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
+pub use release::{OperationPlan, ReleasePlan};
 pub use repairs::RepairRole;
 pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
@@ -75,6 +77,8 @@ const PARAMETER_COPIES: usize = 8;
 const CHECK_BYTES: usize = 48 << 10;
 /// Memory for the results of a load in the status.
 const LOAD_BYTES: usize = 512 << 10;
+/// Memory for the shapes of the responses in all phases of a release.
+const RELEASE_BYTES: usize = 4 << 20;
 /// Memory of a running monitor without its spec and its expressions.
 const MONITOR_BYTES: usize = 16 << 10;
 /// Memory of a step in the status, with its outputs and the messages of its previous attempts.
@@ -355,10 +359,11 @@ pub(super) fn check_template(spec: &SoakRunSpec, parameters: &BTreeMap<String, S
     parse_monitors(&spec.monitors, &names).map(drop)
 }
 
-/// Returns the memory of a spec with its parsed expressions and its parameters, in bytes.
+/// Returns the memory of a spec with its parsed expressions, its parameters and the shapes of its release, in bytes.
 fn estimate_spec_memory(spec: &SoakRunSpec, names: &references::KnownNames<'_>) -> usize {
     tree_bytes(&serde_json::to_vec(spec).unwrap_or_default())
         + soak_expr::PARSED_FACTOR * names.expression_bytes()
+        + spec.criteria.release.as_ref().map_or(0, |_| RELEASE_BYTES)
         + PARAMETER_COPIES * names.parameters.values().map(String::len).sum::<usize>()
 }
 

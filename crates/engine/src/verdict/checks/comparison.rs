@@ -1,5 +1,6 @@
 //! Checks that compare one phase with others of the same run. The difference between the others shows the noise.
 
+use soak_analysis::{Verdict, release::Allowance};
 use soak_api::{
     MetricName, RequestFigure, RunState,
     checkpoint::{CheckResult, CheckStatus, ComparedPhase, Evidence, FunctionTime, Outcome, PhaseCpu},
@@ -7,52 +8,6 @@ use soak_api::{
     spec::criteria::Statistic,
 };
 use soak_plan::run::{CheckPlan, ComparisonPlan, MetricSource};
-
-/// Factor by which a change must exceed the difference between the other phases.
-const NOISE_FACTOR: f64 = 2.0;
-
-/// Values of the phases. If lower values are worse, they are negated.
-struct Values {
-    own: f64,
-    /// Best, mean and worst value of the other phases.
-    best: f64,
-    mean: f64,
-    worst: f64,
-    /// Allowed change toward worse values, as a share.
-    allowed: f64,
-    min_difference: f64,
-}
-
-impl Values {
-    #[expect(clippy::cast_precision_loss, reason = "there are few phases")]
-    fn new(own: f64, others: &[ComparedPhase], sign: f64, allowed: f64, min_difference: f64) -> Self {
-        let others = others.iter().map(|phase| sign * phase.value);
-        Self {
-            own: sign * own,
-            best: others.clone().fold(f64::INFINITY, f64::min),
-            mean: others.clone().sum::<f64>() / others.len() as f64,
-            worst: others.fold(f64::NEG_INFINITY, f64::max),
-            allowed: sign * allowed,
-            min_difference,
-        }
-    }
-
-    /// Returns the value up to which nothing is wrong, if the other phases had one value.
-    fn limit(&self, other: f64) -> f64 {
-        other + (self.allowed * other.abs()).max(self.min_difference)
-    }
-
-    fn outcome(&self) -> Outcome {
-        let noise = NOISE_FACTOR * (self.worst - self.best);
-        if !self.allowed.is_finite() || self.own <= self.limit(self.mean) {
-            Outcome::Succeeded
-        } else if self.own > self.limit(self.worst).max(self.worst + noise) {
-            Outcome::Failed
-        } else {
-            Outcome::Inconclusive
-        }
-    }
-}
 
 /// Returns the result of a check. `measure` returns the result of a check without thresholds.
 pub(super) fn evaluate(
@@ -78,14 +33,24 @@ pub(super) fn evaluate(
         }
     }
     let ComparisonPlan { change, min_difference, .. } = *comparison;
-    let upward = Values::new(own, &others, 1.0, change.max, min_difference);
-    let downward = Values::new(own, &others, -1.0, change.min, min_difference);
-    let outcome = if own >= upward.mean { upward.outcome() } else { downward.outcome() };
-    evidence.max = Some(upward.limit(upward.mean)).filter(|_| change.max.is_finite());
-    evidence.min = Some(-downward.limit(downward.mean)).filter(|_| change.min.is_finite());
-    let sentence = Sentence { check, comparison, status, own, others: &others, mean: upward.mean };
+    let values: Vec<f64> = others.iter().map(|phase| phase.value).collect();
+    // If lower values are worse, they are negated.
+    let negated: Vec<f64> = values.iter().map(|value| -value).collect();
+    let [upward, downward] = [change.max, -change.min].map(|share| Allowance { share, difference: min_difference });
+    let outcome = match (upward.judge(own, &values), downward.judge(-own, &negated)) {
+        (Verdict::Failed, _) | (_, Verdict::Failed) => Outcome::Failed,
+        (Verdict::Passed, Verdict::Passed) => Outcome::Succeeded,
+        _ => Outcome::Inconclusive,
+    };
+    evidence.max = change.max.is_finite().then(|| upward.limit(&values));
+    evidence.min = change.min.is_finite().then(|| -downward.limit(&negated));
+    let sentence = Sentence { check, comparison, status, own, others: &others, mean: mean(&values) };
     let message = match outcome {
         Outcome::Failed => sentence.describe_change(),
+        Outcome::Inconclusive if own > values[0] && values.last() >= Some(&own) => {
+            let subject = if sentence.name_versions().is_some() { "the old version" } else { "the system" };
+            format!("{}; {subject} hasn't recovered after that phase", sentence.describe_values())
+        }
         Outcome::Inconclusive => {
             format!("{}; the other phases differ too much to decide, so measure for longer", sentence.describe_values())
         }
@@ -99,6 +64,11 @@ pub(super) fn evaluate(
     };
     others.insert(0, ComparedPhase { phase: comparison.phase.clone(), value: own });
     result(outcome, message, Evidence { compared_phases: others, ..evidence })
+}
+
+#[expect(clippy::cast_precision_loss, reason = "there are few phases")]
+fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len() as f64
 }
 
 /// Parts of the message of a comparison.
@@ -177,12 +147,7 @@ impl Sentence<'_> {
         if new == old || new.is_empty() || old.is_empty() || others.iter().any(|other| other.image != old) {
             return None;
         }
-        Some(match (split_tag(new), split_tag(old)) {
-            (Some((repository, new)), Some((other, old))) if repository == other && new != old => {
-                (format!("version {new}"), old.to_owned())
-            }
-            _ => (format!("image {new}"), old.to_owned()),
-        })
+        Some(super::release::name_versions(new, old))
     }
 
     /// Returns the function of the program that accounts for more than half of the additional CPU.
@@ -199,10 +164,4 @@ impl Sentence<'_> {
         let (function, largest) = increases.max_by(|one, other| one.1.total_cmp(&other.1))?;
         (largest > total / 2.0).then_some(function)
     }
-}
-
-/// Returns the repository and the tag of an image.
-fn split_tag(image: &str) -> Option<(&str, &str)> {
-    let name = image.split_once('@').map_or(image, |(name, _)| name);
-    name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))
 }

@@ -2,7 +2,8 @@
 //!
 //! After each cycle, [`collect`] adds the new samples to the status, and [`evaluate`] updates the results. [`baseline`] reads the summaries
 //! of earlier runs before the run starts. For checks over time, [`timed`] adds each sample when it arrives, [`episodes`] selects them, and
-//! [`window`] judges the worst period. [`leaks`] and [`cpu`] have the checks of `podLeaks` monitors, and [`comparison`] those of phases.
+//! [`window`] judges the worst period. [`leaks`] and [`cpu`] have the checks of `podLeaks` monitors, [`comparison`] those of phases,
+//! and [`release`] those of `criteria.release`.
 //!
 //! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
@@ -15,6 +16,7 @@ pub(crate) mod episodes;
 mod evaluate;
 mod growth;
 pub(crate) mod leaks;
+pub(crate) mod release;
 mod thresholds;
 mod timed;
 mod window;
@@ -179,16 +181,21 @@ fn counts_restarts(check: &CheckPlan) -> bool {
 pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let scripts = thresholds::evaluate(status);
     let Some(mut state) = status.checks.take().or_else(|| (!scripts.is_empty()).then(Box::default)) else { return };
+    let release = release::evaluate(plan, status, state.versions.as_deref());
     let checks = plan.criteria.checks.iter().map(|check| {
         let measure = |check: &CheckPlan| evaluate::evaluate(plan, check, &state, status, context);
         match &check.comparison {
-            Some(comparison) => comparison::evaluate(check, comparison, status, measure),
+            Some(comparison) => release.qualify(comparison::evaluate(check, comparison, status, measure)),
             None => disturbance::excuse(check, measure(check), status.signals()),
         }
     });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
     let leaks = leaks::evaluate(plan, status, context.observations, context.now);
-    state.results = checks.chain(leaks).chain(cpu::spin::evaluate(status)).chain(coverage).chain(scripts).collect();
+    let mut results: Vec<CheckResult> = checks.collect();
+    results.extend(
+        release.results.into_iter().chain(leaks).chain(cpu::spin::evaluate(status)).chain(coverage).chain(scripts),
+    );
+    state.results = results;
     status.checks = Some(state);
 }
 

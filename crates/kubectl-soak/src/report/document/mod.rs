@@ -452,6 +452,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// Returns the comparison of the responses of a release.
+    pub(crate) fn release(&self) -> Option<&soak_api::checkpoint::ReleaseEvidence> {
+        self.checks.iter().find_map(|check| check.evidence.release.as_deref())
+    }
+
     /// Returns the command that finds the first bad value of the parameter that has changed.
     pub fn search(&self) -> Option<&str> {
         self.recurrence.as_ref()?.search.as_deref()

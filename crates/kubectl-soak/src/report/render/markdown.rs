@@ -18,6 +18,8 @@ use soak_api::{
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
+/// The table of a release has room for all its operations.
+const MAX_OPERATIONS: usize = 40;
 
 /// Returns the report. GitHub accepts at most 1 MiB. The limited tables keep the report below 64 KiB.
 pub(super) fn render(report: &Report, run: &RunRecords) -> String {
@@ -53,6 +55,7 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
         add_line(&mut out, format_args!("- {}", escape(&finding)));
     }
     add_checks(&mut out, report);
+    add_table(&mut out, "operation", &table::operation_table(report), MAX_OPERATIONS);
     add_table(&mut out, "fault", &table::fault_table(report), MAX_ROWS);
     add_counts(&mut out, report);
     add_loads(&mut out, report);

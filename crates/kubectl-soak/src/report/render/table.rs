@@ -7,11 +7,16 @@ use crate::report::{
     document::{FaultSummary, Report},
     sentences::format::{self, NONE, count, duration, latency, share},
 };
+use soak_analysis::load::cause;
 use soak_api::{
     MetricName, Reason,
+    checkpoint::{ComparedOperation, OperationFigures},
     records::{FaultCounts, Figures, LoadRecord, RequestsRecord},
     spec::step::InjectStep,
 };
+
+/// Maximum number of statuses in a cell.
+const MAX_OUTCOMES: usize = 3;
 
 /// Table without empty columns.
 #[derive(Serialize)]
@@ -108,6 +113,33 @@ pub(super) fn fault_table(report: &Report) -> Table {
     Table::new(columns, report.faults.iter().map(row))
 }
 
+/// Returns a row for each operation of a release, with the old version before the new one in each cell.
+pub(super) fn operation_table(report: &Report) -> Table {
+    let statuses = |figures: &OperationFigures| {
+        let mut outcomes: Vec<(&String, &u64)> = figures.outcomes.iter().collect();
+        outcomes.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+        let describe = |(outcome, requests): &(&String, &u64)| {
+            let name = cause::to_status(outcome).map_or_else(|| cause::describe(outcome), |status| status.to_string());
+            if outcomes.len() == 1 { name } else { format!("{name} ({})", count(**requests)) }
+        };
+        outcomes.iter().take(MAX_OUTCOMES).map(describe).collect::<Vec<_>>().join(", ")
+    };
+    let row = |ComparedOperation { title, old, new, result }: &ComparedOperation| {
+        let both = |cell: &dyn Fn(&OperationFigures) -> String| format!("{} → {}", cell(old), cell(new));
+        let bodies = if old.bodies == 0 { NONE.to_owned() } else { both(&|it| count(it.bodies)) };
+        let cells = [
+            both(&statuses),
+            both(&|it| latency(it.p50_seconds)),
+            both(&|it| latency(it.p95_seconds)),
+            bodies,
+            result.clone(),
+        ];
+        (title.clone(), cells)
+    };
+    let operations = report.release().into_iter().flat_map(|release| &release.operations);
+    Table::new(["status, old → new", "median", "P95", "bodies read", "result"], operations.map(row))
+}
+
 /// Returns a row for all requests of a load, and for each name if there are several.
 pub(super) fn load_table(load: &LoadRecord) -> Table {
     let cells = |RequestsRecord { figures, causes, .. }: &RequestsRecord| {
@@ -119,9 +151,7 @@ pub(super) fn load_table(load: &LoadRecord) -> Table {
         let causes: Vec<String> = causes
             .iter()
             .take(13)
-            .map(|(cause, count)| {
-                format!("{count} {}", soak_api::text::cut_chars(&soak_analysis::load::cause::describe(cause), 40))
-            })
+            .map(|(cause, count)| format!("{count} {}", soak_api::text::cut_chars(&cause::describe(cause), 40)))
             .collect();
         let [p50, p95, p99, max] = [p50_seconds, p95_seconds, p99_seconds, max_seconds].map(latency);
         [

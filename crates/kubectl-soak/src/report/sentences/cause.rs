@@ -44,7 +44,8 @@ impl Subject<'_> {
     fn rank(&self, verdict: &Verdict) -> u8 {
         let section = match self {
             Self::Check(check) if check.evidence.is_idle_cpu => return 2,
-            Self::Check(check) => return if is_leak(&check.evidence) { 1 } else { 3 },
+            Self::Check(check) if check.evidence.breaks_responses() => return 3,
+            Self::Check(check) => return if is_leak(&check.evidence) { 1 } else { 4 },
             Self::Residue(..) => return 1,
             Self::Group(group, sections) if !failures::unrecovered_steps(group, sections).is_empty() => return 1,
             Self::Group(group, _) => group.section,
@@ -55,7 +56,7 @@ impl Subject<'_> {
             SectionKind::Cleanup if verdict.reason == Reason::CleanupFailed => 0,
             // The criteria can tolerate failed cycles.
             SectionKind::Cycle if !matches!(verdict.cause, Cause::Check { .. }) => 2,
-            SectionKind::Cycle | SectionKind::Cleanup => 4,
+            SectionKind::Cycle | SectionKind::Cleanup => 5,
         }
     }
 
@@ -145,7 +146,12 @@ pub(crate) fn first_sentence(report: &Report, run: &RunRecords) -> String {
     let explanation = match verdict.phase {
         RunPhase::Succeeded if report.cycles.completed > 0 => {
             let success = with_clause(&describe_success(report), super::shortfalls::clauses(run).next());
-            with_clause(&success, super::load_results::describe_rejected(report))
+            let success = with_clause(&success, super::load_results::describe_rejected(report));
+            report
+                .release()
+                .iter()
+                .flat_map(|release| &release.remarks)
+                .fold(success, |start, remark| extend(&start, remark))
         }
         RunPhase::Failed if leads_with_problem(report) => describe_problems(report, run),
         RunPhase::Inconclusive

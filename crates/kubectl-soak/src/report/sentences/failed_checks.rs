@@ -23,7 +23,11 @@ pub(super) fn exceeded(evidence: &Evidence) -> Option<(f64, f64)> {
 }
 
 pub(super) fn describe(report: &Report, run: &RunRecords, CheckResult { status, evidence }: &CheckResult) -> String {
-    if evidence.leak.is_some() || evidence.is_idle_cpu || !evidence.compared_phases.is_empty() {
+    if evidence.leak.is_some()
+        || evidence.release.is_some()
+        || evidence.is_idle_cpu
+        || !evidence.compared_phases.is_empty()
+    {
         return status.message.clone();
     }
     let described = match (exceeded(evidence), evidence.statistic, evidence.metric_name()) {

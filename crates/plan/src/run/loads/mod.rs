@@ -232,7 +232,7 @@ pub(super) fn check_names(plan: &Plan) -> Result<(), PlanError> {
 impl Plan {
     /// Returns whether a check or an expression reads the results of a load.
     pub fn judges(&self, name: &str) -> bool {
-        self.is_read(name, self.criteria.checks.iter())
+        self.release_of(name).is_some() || self.is_read(name, self.criteria.checks.iter())
     }
 
     /// Returns the same, but ignores the checks that only concern the time of faults or of one phase.

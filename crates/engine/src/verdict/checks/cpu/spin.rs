@@ -39,7 +39,10 @@ pub(crate) fn prolongs_pause(plan: &Plan, status: &mut RunState, context: &mut C
     let mut found = Vec::new();
     for monitor in plan.monitors.iter().filter(|monitor| monitor.finds_leaks()) {
         let containers = context.observations.monitors.get(&monitor.name).into_iter().flat_map(running);
-        let judged = containers.filter(|it| !it.inspection.is_exempt).map(|it| judge(it, since, context.now));
+        let old_images =
+            status.monitors().iter().find(|it| it.name == monitor.name).map_or(&[][..], |it| &it.old_images);
+        let judged =
+            containers.filter(|it| it.inspection.is_judged(old_images)).map(|it| judge(it, since, context.now));
         let worst = judged.max_by(|one, other| one.state.cmp(&other.state).then(one.cores.total_cmp(&other.cores)));
         found.push((&monitor.name, worst.unwrap_or_default()));
     }

@@ -56,7 +56,7 @@ fn find_end(
     let is_running = |id: &str| is_rereading || containers.iter().any(|it| it.inspection.id == id && !it.have_ended);
     let has_open_residue = residues.ledgers.iter().any(|ledger| has_suspect(ledger) && is_running(&ledger.inspection));
     let has_open_growth = || {
-        judge(&merge(&stored.inspections, observation), fields, residues).iter().any(|finding| {
+        judge(&merge(stored, observation), fields, residues).iter().any(|finding| {
             let (id, resource) = (&finding.inspection.id, &finding.series.resource);
             let is_open = finding.judgment == Judgment::Undecided
                 || finding.judgment == Judgment::Leak && *resource == Resource::Memory;

@@ -59,7 +59,7 @@ impl<'a> Measured<'a> {
         observation: Option<&'a MonitorObservation>,
     ) -> Option<Self> {
         let Source::PodLeaks(fields) = &monitor.source else { return None };
-        let (inspections, residues) = (merge(&stored.inspections, observation), stored.residues.as_deref());
+        let (inspections, residues) = (merge(stored, observation), stored.residues.as_deref());
         Some(Self { name: &monitor.name, fields, inspections, residues: residues.unwrap_or(&NO_RESIDUES), observation })
     }
 
@@ -124,7 +124,7 @@ fn find_leaking(
     stored: &MonitorStatus,
     observation: &MonitorObservation,
 ) -> Option<Inspection> {
-    let findings = judge::judge(&merge(&stored.inspections, Some(observation)), fields, &NO_RESIDUES);
+    let findings = judge::judge(&merge(stored, Some(observation)), fields, &NO_RESIDUES);
     findings.first().filter(|worst| worst.judgment == Judgment::Leak).map(|worst| worst.inspection.clone())
 }
 
@@ -163,18 +163,18 @@ fn stored<'a>(monitor: &MonitorPlan, status: &'a RunState) -> &'a MonitorStatus 
 }
 
 /// Returns the latest state of each inspection that is judged. After a restart of the operator, the observed one is behind until its log is read.
-fn merge<'a>(stored: &'a [Inspection], observation: Option<&'a MonitorObservation>) -> Vec<&'a Inspection> {
+fn merge<'a>(stored: &'a MonitorStatus, observation: Option<&'a MonitorObservation>) -> Vec<&'a Inspection> {
     let progress = |inspection: &Inspection| {
         (inspection.all_series.len(), inspection.series(&Resource::Memory).and_then(|it| it.total.series.end()))
     };
     let mut inspections: BTreeMap<&str, &Inspection> =
-        stored.iter().map(|inspection| (&*inspection.id, inspection)).collect();
+        stored.inspections.iter().map(|inspection| (&*inspection.id, inspection)).collect();
     for inspection in observation.iter().flat_map(|it| &it.inspections.latest) {
         if inspections.get(&*inspection.id).is_none_or(|known| progress(known) <= progress(inspection)) {
             inspections.insert(&inspection.id, inspection);
         }
     }
-    inspections.into_values().filter(|inspection| !inspection.is_exempt).collect()
+    inspections.into_values().filter(|inspection| inspection.is_judged(&stored.old_images)).collect()
 }
 
 /// Returns the result of the check. A leak that grows without faults leads, because it has begun first.

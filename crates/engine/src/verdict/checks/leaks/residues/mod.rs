@@ -65,7 +65,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
             let early_leak = fields.residues.as_ref().and_then(|_| super::find_leaking(fields, stored, observation));
             stored.residues = Some(Box::new(Residues { early_leak, ..Residues::default() }));
         }
-        let MonitorStatus { residues: Some(residues), inspections, .. } = stored else { continue };
+        let MonitorStatus { residues: Some(residues), inspections, old_images, .. } = stored else { continue };
         let containers = &observation.inspections.readings;
         if let Some(section) = section {
             faults::note(residues, &steps, containers, section.started_at);
@@ -77,7 +77,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
             calm_delay: if is_judged { TimeDelta::zero() } else { CALM_DELAY },
             requests_per_second: requests_per_second(&status.loads),
         };
-        for container in containers.iter().filter(|container| !container.inspection.is_exempt) {
+        for container in containers.iter().filter(|container| container.inspection.is_judged(old_images)) {
             situation.add_readings(residues, container);
         }
         drop_unneeded(residues, inspections, observation);
