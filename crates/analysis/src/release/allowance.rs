@@ -5,7 +5,7 @@ use crate::Verdict;
 /// Factor by which a change must exceed the difference between the other periods.
 const NOISE_FACTOR: f64 = 2.0;
 
-/// Increase that is no regression. The larger one of both fields applies.
+/// Allowed increase. The larger one of both fields applies.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Allowance {
     /// Share of the other value. If it is infinite, each value is allowed.
@@ -14,13 +14,13 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// Returns the highest value that is as good as the others. If these disagree, their mean would hide a regression, so the best counts.
+    /// Returns the highest value that succeeds. If the others disagree, their mean would hide a regression, so the best counts.
     pub fn limit(self, others: &[f64]) -> f64 {
         let mean = others.iter().sum::<f64>() / others.len() as f64;
         self.add_to(if self.agrees(others) { mean } else { extremes(others).0 })
     }
 
-    /// Returns whether the worst value is as good as the best one.
+    /// Returns whether the worst value is within the allowance of the best one.
     pub fn agrees(self, values: &[f64]) -> bool {
         let (best, worst) = extremes(values);
         !self.share.is_finite() || worst <= self.add_to(best)

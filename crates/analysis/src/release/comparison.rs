@@ -56,8 +56,8 @@ pub enum Gap {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Comparison {
     pub regressions: Vec<Change>,
-    /// Change that the rollback hasn't ended, or that the old periods can't tell from noise.
-    pub doubt: Option<Change>,
+    /// Change that the rollback hasn't ended, or that is within the noise of the old periods.
+    pub undecided: Option<Change>,
     pub gap: Option<Gap>,
     /// Whether the operation only fails with the old version.
     pub is_fixed: bool,
@@ -69,7 +69,7 @@ impl Comparison {
         let is_status = |change: &Change| matches!(change, Change::Status { .. });
         !self.is_fixed
             && !matches!(self.gap, Some(Gap::FailsWithBoth | Gap::Drifts))
-            && !self.regressions.iter().chain(&self.doubt).any(is_status)
+            && !self.regressions.iter().chain(&self.undecided).any(is_status)
     }
 
     /// Returns whether the operation is known to work with the release.
@@ -78,7 +78,7 @@ impl Comparison {
     }
 
     /// Compares only the latencies.
-    pub fn of_latencies(new: &Operation, old: &[&Operation]) -> Self {
+    pub fn for_latencies(new: &Operation, old: &[&Operation]) -> Self {
         let mut result = Self::default();
         for (quantile, allowance) in LATENCIES {
             let bound = |period: &Operation, side: f64| {
@@ -93,7 +93,7 @@ impl Comparison {
                 Change::Latency { quantile, old: old.iter().map(|period| value(period)).collect(), new: value(new) };
             match allowance.judge(low, &highs) {
                 Verdict::Failed => return Self { regressions: vec![change], ..Self::default() },
-                Verdict::Inconclusive => _ = result.doubt.get_or_insert(change),
+                Verdict::Inconclusive => _ = result.undecided.get_or_insert(change),
                 Verdict::Passed => {}
             }
         }
@@ -117,7 +117,7 @@ pub fn compare(new: &Operation, old: &[&Operation], is_steady: bool) -> Comparis
         && let Some(change) = later.iter().find_map(|period| worse(period, &[first]))
         && !is_denial(&change)
     {
-        return Comparison { doubt: Some(change), ..Comparison::default() };
+        return Comparison { undecided: Some(change), ..Comparison::default() };
     }
     if worse(new, &[first]).is_some() {
         return with_gap(Gap::Drifts);
@@ -125,7 +125,7 @@ pub fn compare(new: &Operation, old: &[&Operation], is_steady: bool) -> Comparis
     let still_fails = new.fails() || new.tally.causes.keys().any(|cause| first.usually_fails_with(cause));
     // A rejection is faster than the work that it replaces.
     let alike: Vec<&Operation> = old.iter().copied().filter(|period| worse(period, &[new]).is_none()).collect();
-    let mut result = if alike.is_empty() { Comparison::default() } else { Comparison::of_latencies(new, &alike) };
+    let mut result = if alike.is_empty() { Comparison::default() } else { Comparison::for_latencies(new, &alike) };
     let mut shape = Shape::default();
     for period in old {
         shape.merge(&period.responses.shape);

@@ -17,7 +17,7 @@ const MAX_READ_PLACES: usize = 10 * MAX_PLACES;
 const MAX_DIGITS: usize = 3;
 
 impl Shape {
-    /// Returns the shape of a body that is no JSON.
+    /// Returns the shape of a body without JSON.
     pub fn other() -> Self {
         let mut shape = Self::default();
         shape.kinds[Kind::Other as usize] = 1;

@@ -146,7 +146,7 @@ fn only_errors_that_are_older_than_release_are_excused() {
     let fixed: Edit = |tick| cart(tick, [500, 200, 500]);
     let status = run(json!({}), fixed, Pods { logs_errors: [true, false, true], ..PODS });
     expect(&status, RunPhase::Succeeded, "the release fixes GET /carts/7; ");
-    expect(&status, RunPhase::Succeeded, "errors of GET /carts/7 don't count");
+    expect(&status, RunPhase::Succeeded, "errors of GET /carts/7 that are older than the release");
     expect(&run(json!({}), fixed, Pods { logs_errors: [true; 3], ..PODS }), RunPhase::Failed, "LogMatched");
     let healthy: Edit = |tick| cart(tick, [200; 3]);
     expect(
@@ -155,13 +155,15 @@ fn only_errors_that_are_older_than_release_are_excused() {
         "LogMatched",
     );
 
-    let cases: [(Edit, RunPhase, &str); 5] = [
+    let cases: [(Edit, RunPhase, &str); 7] = [
         (healthy, RunPhase::Succeeded, "3 of 3 checks succeeded"),
         (
             |tick| cart(tick, [500; 3]),
             RunPhase::Succeeded,
             "not tested: GET /carts/7 (because of errors with both versions)",
         ),
+        (|tick| cart(tick, [200, 401, 401]), RunPhase::Inconclusive, "the credentials seem to have expired"),
+        (|tick| cart(tick, [200, 500, 401]), RunPhase::Failed, "failed"),
         (|tick| cart(tick, [200, 200, 500]), RunPhase::Failed, "check errors failed"),
         (|tick| cart(tick, [500, 200, 503]), RunPhase::Failed, "check errors failed"),
         (

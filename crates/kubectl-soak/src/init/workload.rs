@@ -35,7 +35,7 @@ use soak_net::cluster::object::is_path_segment;
 const KINDS: [(Kind, &str); 3] = [(Kind::Deployment, "deploy"), (Kind::StatefulSet, "sts"), (Kind::DaemonSet, "ds")];
 /// Number of targets that the operator allows by default.
 const MAX_KILLED: u64 = 16;
-/// Number of pods with the labels of the workload among which `init` looks for one of its own.
+/// Number of pods with the labels of the workload among which `init` looks for one that it owns.
 const MAX_LISTED: u32 = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]

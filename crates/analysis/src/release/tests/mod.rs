@@ -29,7 +29,7 @@ fn gate(is_steady: bool, respond: impl Fn(usize, u32) -> (u16, f64, Option<Value
         let mut period = Operation::default();
         for number in 0..400 {
             let (status, milliseconds, body) = respond(index, number);
-            add(&mut period, status, milliseconds, body.as_ref().filter(|_| number < 30), first);
+            add(&mut period, status, milliseconds, if number < 30 { body.as_ref() } else { None }, first);
         }
         period
     };
@@ -68,7 +68,7 @@ fn status_that_outlasts_rollback_is_no_regression() {
     assert_eq!(statuses(false, [200, 200, 404]), Comparison::default());
     for lasting in [[200, 404, 404], [200, 200, 404]] {
         let result = statuses(true, lasting);
-        assert!(result.regressions.is_empty() && result.doubt.is_some(), "{result:?}");
+        assert!(result.regressions.is_empty() && result.undecided.is_some(), "{result:?}");
     }
 }
 
@@ -96,7 +96,7 @@ fn operation_that_failed_before_is_fixed_or_gap() {
 fn latency_must_exceed_both_periods_and_floor() {
     let judge = |all: [f64; 3]| {
         let result = gate(true, |period, _| (200, all[period], None));
-        (result.regressions.len(), result.doubt.is_some())
+        (result.regressions.len(), result.undecided.is_some())
     };
     assert_eq!(judge([2.0, 20.0, 2.0]), (1, false));
     assert_eq!(judge([1.0, 4.0, 1.0]), (0, false));

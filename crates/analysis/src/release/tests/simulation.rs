@@ -15,7 +15,7 @@ enum Schema {
     Scalar,
     /// Fields with the probabilities that they exist and that they are null.
     Object(Vec<(String, f64, f64, Self)>),
-    /// Items with the probability that there are none.
+    /// Items with the probability of an empty list.
     List(f64, Box<Self>),
     Map(Box<Self>),
 }
@@ -97,7 +97,7 @@ fn count_false_alarms(gates: u64) -> usize {
     let has_alarm = |seed: &u64| {
         let mut rng = Rng::with_seed(*seed);
         let mut results = (0..OPERATIONS).map(|_| simulate(&mut rng, Defect::None));
-        results.any(|result| !result.regressions.is_empty() || result.doubt.is_some())
+        results.any(|result| !result.regressions.is_empty() || result.undecided.is_some())
     };
     (0..gates).filter(has_alarm).count()
 }

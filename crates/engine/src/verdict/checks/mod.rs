@@ -184,10 +184,11 @@ pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Conte
     let release = release::evaluate(plan, status, state.versions.as_deref());
     let checks = plan.criteria.checks.iter().map(|check| {
         let measure = |check: &CheckPlan| evaluate::evaluate(plan, check, &state, status, context);
-        match &check.comparison {
-            Some(comparison) => release.qualify(comparison::evaluate(check, comparison, status, measure)),
-            None => disturbance::excuse(check, measure(check), status.signals()),
+        if let Some(comparison) = &check.comparison {
+            return release.qualify(comparison::evaluate(check, comparison, status, measure));
         }
+        let result = release::expiry::excuse(plan, check, status, measure(check));
+        disturbance::excuse(check, result, status.signals())
     });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
     let leaks = leaks::evaluate(plan, status, context.observations, context.now);

@@ -2,6 +2,7 @@
 //!
 //! This folder may use the requests that loads have kept and the pods of a monitor, and can end the run.
 
+pub(super) mod expiry;
 mod responses;
 mod sentences;
 pub(crate) mod versions;

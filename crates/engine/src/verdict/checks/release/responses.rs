@@ -43,7 +43,7 @@ impl Row {
             Change::Status { .. } | Change::Latency { .. } => is_intended,
         };
         let mut accepted: Vec<Change> = comparison.regressions.extract_if(.., is_accepted).collect();
-        accepted.extend(comparison.doubt.take_if(is_accepted));
+        accepted.extend(comparison.undecided.take_if(is_accepted));
         Self { title: operation.title, new, old, comparison, accepted, has_same_work }
     }
 
@@ -53,13 +53,13 @@ impl Row {
         let new = Operation::sum(alike().map(|row| &row.new));
         let old: Vec<Operation> =
             (0..periods).map(|index| Operation::sum(alike().map(|row| &row.old[index]))).collect();
-        let comparison = Comparison::of_latencies(&new, &old.iter().collect::<Vec<_>>());
+        let comparison = Comparison::for_latencies(&new, &old.iter().collect::<Vec<_>>());
         Self { title: ALL.into(), new, old, comparison, accepted: Vec::new(), has_same_work: true }
     }
 
     fn forget_latencies(&mut self) {
         self.comparison.regressions.retain(|change| !is_latency(change));
-        self.comparison.doubt.take_if(|change| is_latency(change));
+        self.comparison.undecided.take_if(|change| is_latency(change));
     }
 
     fn is_proof(&self) -> bool {
@@ -67,11 +67,11 @@ impl Row {
     }
 
     fn to_evidence(&self) -> ComparedOperation {
-        let Comparison { regressions, doubt, gap, is_fixed } = &self.comparison;
+        let Comparison { regressions, undecided, gap, is_fixed } = &self.comparison;
         let describe = |changes: &[Change]| list(&changes.iter().map(describe_change).collect::<Vec<_>>());
-        let result = match (doubt, gap) {
+        let result = match (undecided, gap) {
             _ if !regressions.is_empty() => describe(regressions),
-            (Some(doubt), _) => format!("unclear: {}", describe_change(doubt)),
+            (Some(undecided), _) => format!("unclear: {}", describe_change(undecided)),
             _ if !self.accepted.is_empty() => format!("accepted: {}", describe(&self.accepted)),
             (None, Some(gap)) => describe_gap(*gap),
             (None, None) => if *is_fixed { "fixed" } else { "as before" }.to_owned(),
@@ -113,7 +113,7 @@ pub(super) fn evaluate(
         rows.extend(operations.map(|(name, periods)| Row::new(release, &load.name, name, periods)));
     }
     let (count, proofs) = (rows.len(), rows.iter().filter(|row| row.is_proof()).count());
-    let is_slower = |row: &Row| row.comparison.regressions.iter().chain(&row.comparison.doubt).any(is_latency);
+    let is_slower = |row: &Row| row.comparison.regressions.iter().chain(&row.comparison.undecided).any(is_latency);
     if count > 1 && !rows.iter().any(is_slower) {
         let sum = Row::sum(&rows, release.old_phases.len());
         rows.extend(Some(sum).filter(is_slower));
@@ -171,14 +171,14 @@ fn describe_all<'a>(changes: impl IntoIterator<Item = (&'a Row, &'a Change)>) ->
 
 /// Returns why the operations prove too little for a success.
 fn find_obstacle(rows: &[Row], proofs: usize) -> Option<String> {
-    if let Some((row, doubt)) = rows.iter().find_map(|row| Some((row, row.comparison.doubt.as_ref()?))) {
-        let cause = match doubt {
+    if let Some((row, undecided)) = rows.iter().find_map(|row| Some((row, row.comparison.undecided.as_ref()?))) {
+        let cause = match undecided {
             Change::Latency { old, new, .. } if old.last() <= old.first() || old.last() < Some(&(new / 2.0)) => {
                 "the phases of the old version differ too much to decide, so measure for longer"
             }
             _ => "the old version hasn't recovered after the rollback",
         };
-        return Some(format!("{cause}: {}", describe_all([(row, doubt)])));
+        return Some(format!("{cause}: {}", describe_all([(row, undecided)])));
     }
     (proofs == 0).then(|| match rows.iter().filter_map(|row| row.comparison.gap).min() {
         Some(gap) => format!("no operation is known to work with the release, because of {}; check the paths, the credentials and the rate", describe_gap(gap)),
@@ -196,7 +196,10 @@ fn remarks(release: &ReleasePlan, loads: &[&LoadStatus], rows: &[Row]) -> Vec<St
     }
     let accepted = describe_all(rows.iter().flat_map(|row| row.accepted.iter().map(move |change| (row, change))));
     let excused = (errors > 0).then(|| {
-        format!("{errors} errors of {} don't count, because they are older than the release or accepted", list(&titles))
+        format!(
+            "the errors of {} that are older than the release or accepted don't count ({errors} in all)",
+            list(&titles)
+        )
     });
     excused.into_iter().chain((!accepted.is_empty()).then(|| format!("accepted changes: {accepted}"))).collect()
 }
