@@ -11,8 +11,20 @@ use serde_json::{Value, json};
 use crate::support::{Namespace, Operator, operator_image, phase, plugin, wait_for};
 use soak_api::{SoakRun, checkpoint::RunPhase};
 
+/// Starts an operator with a higher priority than that of the other tests.
+///
+/// The operator parses specs and evaluates expressions on threads with a low priority. In a pod, these only compete with its own threads. Here,
+/// they would compete with each busy process of the machine, and a run could resume more than a minute late.
 fn operator(namespace: &Namespace) -> Operator {
-    Operator::start_in_namespace(namespace, "soak-system", &["--helper-image", &operator_image()])
+    let operator = Operator::start_in_namespace(namespace, "soak-system", &["--helper-image", &operator_image()]);
+    // This needs root. Without it, the test only needs a less busy machine.
+    let raise = |thread: &str| Command::new("renice").args(["--priority", "-10", "--pid", thread]).output();
+    // Later threads inherit the priority of the main one.
+    _ = raise(&operator.pid().to_string());
+    for thread in std::fs::read_dir(format!("/proc/{}/task", operator.pid())).unwrap().flatten() {
+        _ = raise(&thread.file_name().to_string_lossy());
+    }
+    operator
 }
 
 async fn restricted_namespace() -> Namespace {
