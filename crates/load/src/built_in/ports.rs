@@ -12,8 +12,8 @@ use std::{
 };
 
 use rustix::{
-    io::Errno,
-    net::{AddressFamily, SocketFlags, SocketType},
+    io::{Errno, FdFlags},
+    net::{AddressFamily, SocketType},
 };
 use tokio::net::TcpStream;
 
@@ -69,9 +69,10 @@ impl Ports {
 /// Starts to connect, and returns the socket with its local port.
 fn start(address: &SocketAddr) -> io::Result<(std::net::TcpStream, u16)> {
     let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket =
-        rustix::net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
-    let stream = std::net::TcpStream::from(socket);
+    let stream = std::net::TcpStream::from(rustix::net::socket(family, SocketType::STREAM, None)?);
+    // On macOS, a new socket takes no flags.
+    rustix::io::fcntl_setfd(&stream, FdFlags::CLOEXEC)?;
+    stream.set_nonblocking(true)?;
     match rustix::net::connect(&stream, address) {
         Ok(()) | Err(Errno::INPROGRESS) => {}
         Err(error) => return Err(error.into()),
