@@ -53,6 +53,8 @@ use token::Token;
 const TIMER_SLACK: Duration = Duration::from_millis(2);
 /// Delay from which a request counts as late.
 const LATE: Duration = Duration::from_millis(100);
+/// Busy share of its time from which the worker lacks CPU.
+const BUSY_SHARE: f64 = 0.8;
 /// Maximum number of requests that are queued before responses are read again.
 const MAX_BATCH: usize = 256;
 /// Maximum time to wait for the proxy in the worker's pod.
@@ -147,6 +149,11 @@ async fn describe_methods(targets: &[Target]) {
     }
 }
 
+/// Returns the time for which the runtime has not been waiting for events.
+fn busy_time() -> Duration {
+    tokio::runtime::Handle::current().metrics().worker_total_busy_duration(0)
+}
+
 /// Queues each request of this worker when it is due. Returns at the end of the duration.
 async fn dispatch(config: &Config, load: &BuiltIn, targets: &[Target], recorder: &Recorder) {
     let (started, skipped) = (Instant::now(), elapsed_before(config));
@@ -157,12 +164,14 @@ async fn dispatch(config: &Config, load: &BuiltIn, targets: &[Target], recorder:
     let first = schedule.count_at(skipped).div_ceil(workers) * workers + u64::from(config.worker);
     let times =
         (first..).step_by(config.workers as usize).map_while(|number| Some((number, schedule.time_of(number)?)));
-    let (mut now, mut batch) = (started, 0);
+    let (mut now, mut batch, mut is_busy) = (started, 0, false);
     for (number, time) in times.take_while(|(_, time)| config.duration.is_none_or(|duration| *time < duration)) {
         let planned = started + time.saturating_sub(skipped);
         if planned > now {
+            let (since, worked) = (now, busy_time());
             sleep_until(planned.into()).await;
             (now, batch) = (Instant::now(), 0);
+            is_busy = busy_time().saturating_sub(worked) > (now - since).mul_f64(BUSY_SHARE);
         } else if batch == MAX_BATCH {
             tokio::task::yield_now().await;
             (now, batch) = (Instant::now(), 0);
@@ -172,7 +181,8 @@ async fn dispatch(config: &Config, load: &BuiltIn, targets: &[Target], recorder:
             recorder.update(|tick| tick.late += 1);
         }
         let Target { request, pool } = &targets[mix.next()];
-        pool.submit(Job { request: request.clone(), number, start: now.min(planned + TIMER_SLACK) });
+        let start = now.min(planned + TIMER_SLACK);
+        pool.submit(Job { request: request.clone(), number, start, is_worker_busy: is_busy || start < now });
     }
     match config.duration {
         Some(duration) => sleep_until((started + duration.saturating_sub(skipped)).into()).await,

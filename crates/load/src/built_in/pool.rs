@@ -30,6 +30,11 @@ const MAX_WAITING: usize = 100_000;
 const TASK_INTERVAL: Duration = Duration::from_micros(500);
 /// Time for which unused starts can be saved up.
 const TASK_BURST: Duration = Duration::from_millis(50);
+/// Number of new requests for which a backlog must shrink by one. Otherwise, it gets more tasks. Those would slow down a server that is
+/// catching up, and each needs memory for its connection.
+const DRAIN_RATIO: usize = 8;
+/// Number of tasks that start even if the worker lacks CPU.
+const MIN_TASKS: usize = 64;
 
 /// Request that is due.
 pub(super) struct Job {
@@ -38,6 +43,8 @@ pub(super) struct Job {
     pub number: u64,
     /// Time from which the latency and the timeout count.
     pub start: Instant,
+    /// Whether the worker lacks CPU, so that requests wait for it and not for the server.
+    pub is_worker_busy: bool,
 }
 
 /// Requests to one server.
@@ -51,6 +58,8 @@ pub(super) struct Pool {
     tasks: Cell<usize>,
     /// Time until which the starts of tasks have used up their allowance.
     started_until: Cell<Instant>,
+    /// Length up to which the backlog is shrinking fast enough, times [`DRAIN_RATIO`].
+    expected_backlog: Cell<usize>,
     handles: RefCell<JoinSet<()>>,
     /// Number of tasks that are sending a request.
     busy: Cell<usize>,
@@ -67,6 +76,7 @@ impl Pool {
             has_job: Notify::new(),
             tasks: Cell::new(0),
             started_until: Cell::new(Instant::now()),
+            expected_backlog: Cell::new(0),
             handles: RefCell::default(),
             busy: Cell::new(0),
         })
@@ -87,14 +97,19 @@ impl Pool {
         (self.waiting.borrow().len() + self.busy.get()) as u64
     }
 
-    /// Queues a request, and starts another task if all are needed for earlier requests.
+    /// Queues a request, and starts another task if the existing ones fall behind.
     pub fn submit(self: &Rc<Self>, job: Job) {
         let mut waiting = self.waiting.borrow_mut();
         if waiting.len() == MAX_WAITING {
             return self.recorder.update(|tick| tick.dropped += 1);
         }
+        let backlog = DRAIN_RATIO * (waiting.len() + 1 + self.busy.get()).saturating_sub(self.tasks.get());
+        let expected = if backlog == 0 { 0 } else { self.expected_backlog.get().saturating_sub(1) };
+        let is_own_delay = job.is_worker_busy && self.tasks.get() >= MIN_TASKS;
+        let starts_task = backlog > expected && !is_own_delay && self.allows_task();
+        self.expected_backlog.set(if starts_task { expected } else { expected.max(backlog) });
         waiting.push_back(job);
-        if waiting.len() + self.busy.get() > self.tasks.get() && self.allows_task() {
+        if starts_task {
             self.tasks.update(|tasks| tasks + 1);
             let mut handles = self.handles.borrow_mut();
             while handles.try_join_next().is_some() {}
