@@ -11030,6 +11030,46 @@ spec:
               ending:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true
+              findings:
+                description: Up to 12 findings and gaps, the most important one first.
+                items:
+                  description: A finding or a gap.
+                  properties:
+                    during:
+                      description: Fault or phase of the first occurrence.
+                      nullable: true
+                      type: string
+                    firstAt:
+                      description: Time of the first occurrence.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    fix:
+                      description: Change that removes it.
+                      type: string
+                    gap:
+                      description: Whether the run couldn't test this.
+                      type: boolean
+                    id:
+                      description: Name that is the same in the next run.
+                      type: string
+                    kind:
+                      description: Kind, such as `Leak`.
+                      type: string
+                    message:
+                      description: Claim with its figures.
+                      type: string
+                    skip:
+                      description: Way to leave this test out.
+                      nullable: true
+                      type: string
+                  required:
+                  - fix
+                  - id
+                  - kind
+                  - message
+                  type: object
+                type: array
               finishedAt:
                 description: Time at which the run attempt finished.
                 format: date-time

@@ -8,6 +8,7 @@ use super::{ErrorClass, Metrics, RunView, ScheduleState, SearchState, StatusWrit
 use soak_api::{
     RunState,
     checkpoint::{Alert, AlertState, Alerts, CheckResult, CheckStatus, ChecksState, Evidence, LoadStatus, Outcome},
+    findings::{Finding, FindingKind},
     spec::monitor::{AlertPolicy, Severity},
     status::search::{Answer, SoakSearchStatus},
 };
@@ -37,6 +38,7 @@ fn status() -> RunState {
         succeeded_at: at,
         last_outputs: [("p99Millis".to_owned(), 12.5)].into(),
         checks: Some(Box::new(ChecksState { results: vec![check], ..ChecksState::default() })),
+        findings: [FindingKind::Leak, FindingKind::NotTested].map(|kind| Finding { kind, ..Finding::default() }).into(),
         alerts: Some(Alerts { items: vec![alert], ..Alerts::default() }),
         loads: vec![LoadStatus { name: "shop".into(), ..LoadStatus::default() }],
         ..RunState::default()

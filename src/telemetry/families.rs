@@ -48,6 +48,8 @@ families! { FOR_RUNS:
     RECOVERY_DURATION = HISTOGRAM "soak_recovery_duration_seconds" ["fault"]
         "Time from the start of a fault until the system has recovered, in seconds.";
     OUTPUT = GAUGE "soak_step_output" ["output"] "Output of the last cycle of a run: a number, or a boolean as 0 or 1.";
+    FINDINGS = GAUGE "soak_findings" ["kind"] "Number of findings of a run by their kind, among the 12 entries of its status.";
+    GAPS = GAUGE "soak_gaps" ["kind"] "Number of gaps of a run by their kind, among the 12 entries of its status.";
     CHECK_OUTCOME = GAUGE "soak_check_outcome" ["check", "outcome"] "Always 1. The label contains the latest outcome of a check.";
     CHECK_VALUE = GAUGE "soak_check_value" ["check"] "Latest value of a check, in the unit of its metric. For rates and changes, 1 means 100 %.";
     CHECK_THRESHOLD = GAUGE "soak_check_threshold" ["check", "bound"] "Threshold of a check in the unit of its value. The bound is `min` or `max`.";

@@ -10,6 +10,7 @@ use super::families::{self, Sample, Value};
 use soak_api::{
     RunState,
     checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome},
+    findings::Finding,
     spec::monitor::Severity,
     unit::{Dimension, Unit},
 };
@@ -75,12 +76,24 @@ impl RunView<'_> {
         // A check and a coverage condition can have the same name.
         let checks: BTreeMap<_, _> = status.check_results().iter().rev().map(|it| (&it.status.name, it)).collect();
         let checks = checks.into_values().flat_map(check);
-        checks
+        findings(&status.findings)
+            .chain(checks)
             .chain(status.alerts.iter().flat_map(alerts))
             .chain(faults)
             .chain(status.loads.iter().flat_map(load))
             .collect()
     }
+}
+
+fn findings(all: &[Finding]) -> impl Iterator<Item = Sample> {
+    let mut counts = BTreeMap::<_, f64>::new();
+    for finding in all {
+        *counts.entry(finding.kind).or_default() += 1.0;
+    }
+    counts.into_iter().map(|(kind, count)| {
+        let family = if kind.is_gap() { families::GAPS } else { families::FINDINGS };
+        family.sample(&[kind.as_str()], count)
+    })
 }
 
 fn check(CheckResult { status, evidence }: &CheckResult) -> impl Iterator<Item = Sample> {

@@ -26,7 +26,10 @@ fn spec() -> Value {
         "loads": [{"name": "web", "rate": 10, "minShare": "50%", "http": {"requests": [{"name": "home", "url": "http://web/"}]}}],
         "monitors": [{"name": "level", "resource": flags, "value": "int(object.data.level)", "alerts": [{"name": "High", "when": "value > 5"}]}],
         "phases": [{"name": "work", "steps": [{"name": "raise", "inject": {"template": fault}}, read]}],
-        "criteria": {"checks": [{"name": "errors", "metric": "loads.web", "statistic": "FailureRate", "max": "50%"}]},
+        "criteria": {
+            "checks": [{"name": "errors", "metric": "loads.web", "statistic": "FailureRate", "max": "50%"}],
+            "notTested": ["a lost node"],
+        },
     })
 }
 
@@ -105,8 +108,15 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
 
     let state = || async {
         let text = get(format!("http://127.0.0.1:{metrics}/metrics").parse().unwrap()).await?;
-        let families =
-            ["soak_run_", "soak_check_", "soak_load_", "soak_step_output", "soak_schedule_", "soak_alerts_firing"];
+        let families = [
+            "soak_run_",
+            "soak_check_",
+            "soak_load_",
+            "soak_step_output",
+            "soak_schedule_",
+            "soak_alerts_firing",
+            "soak_gaps",
+        ];
         let lines = text.lines().filter(|line| families.iter().any(|family| line.starts_with(family)));
         Some(lines.map(str::to_owned).collect::<BTreeSet<_>>())
     };

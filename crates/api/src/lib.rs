@@ -10,6 +10,7 @@
 mod backoff;
 pub mod checkpoint;
 pub mod duration;
+pub mod findings;
 pub mod format;
 pub mod gitops;
 pub mod limits;

@@ -121,6 +121,8 @@ reasons! {
     AllStepsSkipped = "AllStepsSkipped", "Check the `when` conditions and the list of `forEach`. If this is normal, set `minSuccessRate`";
     /// A step has failed or an alert has fired after a signal of an inspector that the program handles itself. The cycle is inconclusive.
     DisturbedByInspector = "DisturbedByInspector", "Set `podLeaks.forceCollections` to `false`, or start Node.js with `--inspect`";
+    /// A load didn't recover or a probe failed while other programs starved the pods. The cycle is inconclusive.
+    BusyNode = "BusyNode", "Repeat the run on a node with free processors, or raise the CPU requests of the pods";
     /// A step was stopped before it finished.
     Stopped = "Stopped";
     /// The outputs of a step are invalid or too large.

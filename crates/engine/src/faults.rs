@@ -8,15 +8,15 @@ use crate::time::delays::{self, USUAL_START_TIME};
 use soak_api::{
     Reason, RunState,
     checkpoint::{
-        Failure, FaultShortfall, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState,
-        StepStatus,
+        Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState, StepStatus,
     },
+    findings::{Fault, FaultBehavior},
     spec::{
         fault::{ClientBehavior, ConnectionFault},
         step::InjectStep,
     },
-    text,
 };
+use soak_findings::words;
 use soak_plan::{
     Plan,
     run::{
@@ -25,29 +25,28 @@ use soak_plan::{
     },
 };
 
-/// Maximum number of faults whose shortfalls the verdict names.
-const MAX_SHORTFALLS: usize = 5;
-
-/// Maximum length of the peers in a title in bytes, so that the end of a sentence fits into the message of a step.
-const PEERS_BYTES: usize = 48;
-
 /// Returns the name of a fault for a sentence, such as `a stall of db:5432`. `outputs` are those of its step.
 pub(crate) fn title(trouble: Trouble, step: &str, outputs: &BTreeMap<String, OutputValue>) -> String {
-    let peers = match outputs.get(InjectStep::PEERS) {
-        Some(OutputValue::Text(peers)) => text::cut(peers, PEERS_BYTES),
-        _ => "the peers".into(),
-    };
-    match trouble {
-        Trouble::Connections(ConnectionFault::Stall) => format!("a stall of {peers}"),
-        Trouble::Connections(ConnectionFault::Reset) => format!("a reset of the connections to {peers}"),
-        Trouble::Connections(ConnectionFault::Dead) => format!("dead connections to {peers}"),
-        Trouble::OtherNetwork => format!("a bad network to {peers}"),
-        Trouble::Clients(ClientBehavior::Abort) => "clients that abort".into(),
-        Trouble::Clients(ClientBehavior::ConnectAndClose) => "clients that connect and close".into(),
-        Trouble::Clients(ClientBehavior::Burst) => "a burst of requests".into(),
-        Trouble::Clients(ClientBehavior::UnknownPaths) => "requests for unknown paths".into(),
-        Trouble::Other => format!("the fault {step}"),
+    let peers =
+        if let Some(OutputValue::Text(peers)) = outputs.get(InjectStep::PEERS) { Some(peers.clone()) } else { None };
+    let fault = Fault { step: step.into(), behavior: behavior(trouble), peers, ..Fault::default() };
+    if trouble == Trouble::OtherNetwork {
+        return format!("a bad network to {}", words::peers(&fault));
     }
+    words::title(&fault)
+}
+
+pub(crate) const fn behavior(trouble: Trouble) -> Option<FaultBehavior> {
+    Some(match trouble {
+        Trouble::Connections(ConnectionFault::Stall) => FaultBehavior::Stall,
+        Trouble::Connections(ConnectionFault::Reset) => FaultBehavior::Reset,
+        Trouble::Connections(ConnectionFault::Dead) => FaultBehavior::DeadConnections,
+        Trouble::Clients(ClientBehavior::Abort) => FaultBehavior::Abort,
+        Trouble::Clients(ClientBehavior::ConnectAndClose) => FaultBehavior::ConnectAndClose,
+        Trouble::Clients(ClientBehavior::Burst) => FaultBehavior::Burst,
+        Trouble::Clients(ClientBehavior::UnknownPaths) => FaultBehavior::UnknownPaths,
+        Trouble::OtherNetwork | Trouble::Other => return None,
+    })
 }
 
 /// Returns whether the [`title`] of a fault needs a verb in the plural.
@@ -111,13 +110,6 @@ fn shortfall(step: &StepStatus) -> Option<&str> {
     }
 }
 
-/// Returns a clause for each fault that has done less than its spec says.
-pub(crate) fn describe_shortfalls(status: &RunState) -> impl Iterator<Item = String> {
-    status.shortfalls.iter().map(|(name, FaultShortfall { cycles, message })| {
-        format!("fault {name} in {cycles} of {} cycles: {message}", status.cycles.completed)
-    })
-}
-
 /// Returns the name of the injection that was active while the failed step ran. Without a failed step, the whole failed phase counts.
 pub(crate) fn explain(plan: &Plan, section: &SectionStatus, failure: &Failure) -> Option<String> {
     // After an interruption, the failure of a `finally` phase is not that of the section.
@@ -172,15 +164,6 @@ pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunS
                 && !had_no_effect(step)
                 && describe_missed_steps(phase_plan, phase, step).is_none();
             let name = format!("{}/{}", phase.name, step.name);
-            if let Some(message) = shortfall(step)
-                && (status.shortfalls.len() < MAX_SHORTFALLS || status.shortfalls.contains_key(&name))
-            {
-                let known = status.shortfalls.entry(name.clone()).or_default();
-                *known = FaultShortfall {
-                    cycles: known.cycles.saturating_add(1),
-                    message: text::cut(message, text::MESSAGE),
-                };
-            }
             let is_repaired = |it: &StepPlan| it.path == step.name && it.repair == Some(RepairRole::Fault);
             if step.reason == Reason::NotRecovered && phase_plan.steps.iter().any(is_repaired) {
                 status.unrecovered_faults.insert(name.clone());

@@ -7,8 +7,9 @@
 //! Start reading in [`run`], which advances through sections. A section advances through phases, and a phase through attempts of
 //! steps.
 //!
-//! This crate may use `soak-plan`, `soak-expr`, `soak-analysis` and `soak-api`.
+//! This crate may use `soak-plan`, `soak-expr`, `soak-findings`, `soak-analysis` and `soak-api`.
 
+mod busy_node;
 mod faults;
 pub mod injection;
 pub mod monitor;
@@ -119,6 +120,8 @@ struct Context<'a> {
     loads: loads::View,
     /// Whether a `sleep` step that pauses the loads must continue.
     prolongs_pause: bool,
+    /// Times in which other programs have starved the pods.
+    overloads: busy_node::Overloads,
 }
 
 impl<'a> Context<'a> {
@@ -133,6 +136,7 @@ impl<'a> Context<'a> {
             evaluated_conditions: 0,
             loads: loads::View::default(),
             prolongs_pause: false,
+            overloads: busy_node::Overloads::default(),
         }
     }
 

@@ -7,6 +7,7 @@
 //! This crate may use `soak-load-config` and `soak-analysis`, but no client of a cluster.
 
 mod built_in;
+mod cpu;
 mod recorder;
 mod script;
 mod stop;

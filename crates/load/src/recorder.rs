@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use crate::cpu;
 use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning, cause, path_of};
 
 /// Reason why a request has failed.
@@ -40,12 +41,14 @@ struct State {
     names: BTreeSet<String>,
     /// Time at which the generator started to send requests.
     started_at: Option<Instant>,
+    /// CPU time at the end of the previous tick.
+    cpu: Option<Duration>,
 }
 
 impl Recorder {
     pub fn new(names: &[String], report: impl Fn(&Tick) + 'static) -> Self {
         let names = names.iter().take(MAX_NAMES).cloned().collect();
-        let state = RefCell::new(State { tick: Tick::default(), names, started_at: None });
+        let state = RefCell::new(State { tick: Tick::default(), names, started_at: None, cpu: None });
         Self(Rc::new(Shared { state, report: Box::new(report), epoch: (Instant::now(), milliseconds_since_1970()) }))
     }
 
@@ -136,7 +139,11 @@ impl Recorder {
     }
 
     fn report(&self) {
-        let tick = &mut self.0.state.borrow_mut().tick;
+        let State { tick, cpu, .. } = &mut *self.0.state.borrow_mut();
+        let used = cpu::used();
+        if let (Some(before), Some(now)) = (std::mem::replace(cpu, used), used) {
+            tick.cpu = u64::try_from(now.saturating_sub(before).as_millis()).unwrap_or_default();
+        }
         (tick.number, tick.until) = (tick.number + 1, self.now());
         (self.0.report)(tick);
         let mut thresholds = std::mem::take(&mut tick.thresholds);

@@ -167,6 +167,7 @@ pub fn section_samples(
         let waits = stored.flat_map(|it| &it.residues).flat_map(|it| &it.waits);
         let details = MonitorRecord {
             waits: waits.filter(|it| it.at >= section.started_at).cloned().collect(),
+            restarts: monitor::restarts(status, &monitor.name, section),
             lines: observation.map(|it| it.lines.until(until)).unwrap_or_default(),
             collections: collections.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
             profilings: profilings.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),

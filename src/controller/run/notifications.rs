@@ -18,6 +18,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use soak_api::{
     Reason, SoakRun,
     checkpoint::{Notification, NotificationKind, RecordRef, StepState},
+    findings::Finding,
     names::{GROUP, VERSION, event},
     records::{CycleRecord, Recurrence},
     spec::{
@@ -40,6 +41,8 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_LINES: usize = 10;
 /// Maximum length of a log in a notification, in bytes. Some chats limit messages to 4,096 characters.
 const LOG_BYTES: usize = 1_500;
+/// Maximum number of findings in the text of a notification.
+const MAX_FINDINGS: usize = 3;
 /// Status codes with which servers reject the content of a request, or report that a webhook was removed. Another attempt would have the
 /// same result.
 pub(crate) const REJECTED: [u64; 4] = [400, 410, 413, 422];
@@ -298,6 +301,7 @@ fn notification_variable(
     let message = recurrence.map_or_else(|| message.clone(), |it| format!("{message}; {}", it.describe()));
     let (message, log) = (&text::without_colors(&message), &text::without_colors(log));
     let search = &recurrence.and_then(|it| it.search.clone()).unwrap_or_default();
+    let findings = findings(run, notification);
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
@@ -306,6 +310,14 @@ fn notification_variable(
     let mut lines = vec![format!("SoakRun {run}: {message}")];
     if *omitted > 0 {
         lines.push(format!("Similar notifications that were omitted: {omitted}"));
+    }
+    for finding in findings.iter().filter(|finding| !finding.kind.is_gap()).take(MAX_FINDINGS) {
+        lines.push(format!(
+            "Finding {}: {}\nFix: {}",
+            finding.id,
+            text::cut(&finding.message, text::MESSAGE),
+            finding.fix
+        ));
     }
     for (title, value) in
         [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command), ("Find the first bad value: ", search)]
@@ -320,7 +332,20 @@ fn notification_variable(
         "id": id, "type": kind.as_str(), "time": format_time(*at), "severity": severity.as_str(), "subject": subject,
         "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
         "log": log, "command": command, "omitted": omitted, "text": text, "escapedText": escaped,
+        "findings": findings.iter().map(finding_variable).collect::<Vec<_>>(),
     })
+}
+
+/// Returns the findings and gaps for a notification about a failed cycle or a verdict.
+fn findings<'a>(run: &'a SoakRun, notification: &Notification) -> &'a [Finding] {
+    match (&run.status, notification.kind) {
+        (Some(status), NotificationKind::CycleFailed | NotificationKind::RunFinished) => &status.findings,
+        _ => &[],
+    }
+}
+
+fn finding_variable(Finding { id, kind, message, fix, .. }: &Finding) -> Value {
+    json!({"id": id, "kind": kind, "gap": kind.is_gap(), "message": message, "fix": fix})
 }
 
 /// Escapes a text for Slack, which would turn `<!channel>` in a log into a mention.

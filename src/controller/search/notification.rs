@@ -88,7 +88,8 @@ fn body(search: &SoakSearch, spec: &Notifications) -> Result<(&'static str, Valu
     let escaped = escape_for_chat(&text);
     let mut data = json!({
         "id": "1-1", "type": TYPE, "time": time, "severity": severity, "subject": "", "cycle": 0, "step": "",
-        "reason": status.reason, "message": message, "log": "", "command": "", "omitted": 0, "text": text, "escapedText": escaped,
+        "reason": status.reason, "message": message, "log": "", "command": "", "findings": [], "omitted": 0,
+        "text": text, "escapedText": escaped,
     });
     let identity = json!({"name": name, "namespace": namespace, "uid": uid});
     Ok(match (spec.type_, &spec.body) {

@@ -71,10 +71,12 @@ async fn objects_of_format_4_work_after_upgrade() {
 #[tokio::test]
 async fn finished_runs_of_format_5_keep_their_verdicts() {
     let release = Release::named("9e6501f");
-    for (directory, exit_code) in [("finished", 1), ("gate", 0)] {
+    for (directory, exit_code, start) in [("finished", 1, "The liveness probe killed"), ("gate", 0, "None of 11 397")] {
         let cluster = ControlPlane::start(&release, &release.objects_in(&[directory])).await;
         apply_manifest(&cluster, &release, directory);
         check_report_of("app", directory, &cluster, &release, exit_code);
+        let report = parse_json(&fs::read_to_string(cluster.directory.join("report/summary.json")).unwrap());
+        assert!(report["cause"].as_str().unwrap().starts_with(start), "{}", report["cause"]);
     }
 }
 

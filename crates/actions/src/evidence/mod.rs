@@ -291,7 +291,7 @@ fn describe_state(state: &Value) -> String {
     }
 }
 
-fn describe_event(event: &DynamicObject) -> Option<EventRecord> {
+pub(crate) fn describe_event(event: &DynamicObject) -> Option<EventRecord> {
     let event = &event.data;
     let times = [&event["series"]["lastObservedTime"], &event["lastTimestamp"], &event["eventTime"]];
     Some(EventRecord {

@@ -16,7 +16,9 @@ use super::{
     MonitorCluster, MonitorContext,
     inspectors::{Inspectors, Place},
     logs::LogWatch,
-    pods, promql, usage,
+    pods, promql,
+    restarts::{Reader, Restarts},
+    usage,
 };
 use crate::{
     connection::{Access, empty_response},
@@ -71,6 +73,7 @@ pub(super) struct Fetcher {
     image_source: Option<ImageSource>,
     /// Images of the pods of the last fetch, ordered by the names of the pods.
     pub(super) images: Vec<PodImage>,
+    pub(super) restarts: Restarts,
     /// Name of the monitor.
     name: String,
     /// Time at which the monitor last reported the warnings of a server.
@@ -94,6 +97,7 @@ impl Fetcher {
             inspectors: plan.finds_leaks().then(|| Inspectors::new(ctx, &plan.name, plan.interval.as_std())),
             image_source: plan.images.clone(),
             images: Vec::new(),
+            restarts: Restarts::default(),
             name: plan.name.clone(),
             warned_at: None,
         }
@@ -148,21 +152,7 @@ impl Fetcher {
                 let subjects = |objects: &[_]| to_subjects(it.name.as_deref(), &selector, objects);
                 Ok(objects.map(|(cluster_name, objects)| with_cluster(&cluster_name, subjects(&objects))))
             }
-            Source::PodHealth(PodHealthMonitor { namespace, selector, owner, policy: _ }) => {
-                let objects = self.list_objects("v1", "Pod", namespace.as_deref()).await;
-                let objects = objects.inspect_err(|_| self.recent.record_failure())?;
-                let filter = PodFilter::parse(&selector, owner.as_ref())?;
-                Ok(objects.map(|(cluster_name, objects)| {
-                    let since = self.recent.advance(clock::now());
-                    let selected = objects.iter().filter(|pod| filter.matches(&pod.metadata));
-                    if let Some(source) = &self.image_source {
-                        self.images =
-                            selected.clone().take(MAX_SUBJECTS).filter_map(|pod| pods::image(pod, source)).collect();
-                        self.images.sort_by(|one, other| one.pod.cmp(&other.pod));
-                    }
-                    with_cluster(&cluster_name, selected.map(|pod| pods::subject(pod, since)).collect())
-                }))
-            }
+            Source::PodHealth(it) => self.fetch_health(&it).await,
             Source::PodUsage(it) => self.fetch_usage(&it).await,
             Source::PodLeaks(it) => self.inspect(&it).await,
             Source::PodLogs(it) => self.fetch_matches(&it).await,
@@ -212,6 +202,32 @@ impl Fetcher {
         memory::reserve(listing.bytes()).await.map_err(|error| error.to_string())?;
         let objects = listing.objects()?;
         Ok(objects.map(|objects| (cluster_name, objects)))
+    }
+
+    async fn fetch_health(&mut self, it: &PodHealthMonitor) -> Result<Option<Vec<Subject>>, String> {
+        let objects = self.list_objects("v1", "Pod", it.namespace.as_deref()).await;
+        let objects = objects.inspect_err(|_| self.recent.record_failure())?;
+        let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
+        let Some((cluster_name, mut selected)) = objects else { return Ok(None) };
+        selected.retain(|pod| filter.matches(&pod.metadata));
+        let since = self.recent.advance(clock::now());
+        if let Some(source) = &self.image_source {
+            self.images = selected.iter().take(MAX_SUBJECTS).filter_map(|pod| pods::image(pod, source)).collect();
+            self.images.sort_by(|one, other| one.pod.cmp(&other.pod));
+        }
+        // The engine needs the reason of a restart together with its alert.
+        let ends = self.restarts.find_new(selected.iter().map(Arc::as_ref), since);
+        if !ends.is_empty() {
+            let MonitorCluster { name, connection } = self.cluster.borrow().clone();
+            let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
+            let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
+            drop(cluster);
+            let namespace = self.namespace(it.namespace.as_deref()).to_owned();
+            let reader = Reader { client, namespace: &namespace, timeout: self.request_timeout / 2 };
+            let name_pod = |pod: String| if name.is_empty() { pod } else { format!("{name}/{pod}") };
+            self.restarts.explain(ends, &reader, name_pod).await;
+        }
+        Ok(Some(with_cluster(&cluster_name, selected.iter().map(|pod| pods::subject(pod, since)).collect())))
     }
 
     async fn fetch_usage(&mut self, it: &PodUsageMonitor) -> Result<Option<Vec<Subject>>, String> {

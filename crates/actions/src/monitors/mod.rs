@@ -11,6 +11,7 @@ mod inspectors;
 mod logs;
 pub(crate) mod pods;
 mod promql;
+mod restarts;
 mod usage;
 
 use std::{
@@ -302,6 +303,7 @@ async fn run_monitor(
             let has_new_obstacle = observation.inspections.update(fetcher.take_inspections());
             let has_new_images = observation.images != fetcher.images;
             observation.images.clone_from(&fetcher.images);
+            observation.restarts.clone_from(&fetcher.restarts.latest);
             // Each matching line counts in exactly one sample.
             let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.

@@ -93,7 +93,7 @@ fn has_crashed_again(pod: &DynamicObject) -> bool {
         || needs_init_containers && statuses("initContainerStatuses").any(|it| has_crashed(it, false))
 }
 
-fn parse_time(time: &Value) -> Option<DateTime<Utc>> {
+pub(super) fn parse_time(time: &Value) -> Option<DateTime<Utc>> {
     time.as_str()?.parse().ok()
 }
 

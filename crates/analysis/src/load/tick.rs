@@ -44,6 +44,9 @@ pub struct Tick {
     /// Milliseconds in which a script has waited in vain for any response. They end in this tick, and can start long before it.
     #[serde(skip_serializing_if = "is_default")]
     pub unanswered: u64,
+    /// CPU time of the worker and its script in milliseconds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cpu: u64,
     /// Times of the first and the last failure.
     pub failing: Option<TimeSpan>,
     /// Description of the first failure.

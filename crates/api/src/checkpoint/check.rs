@@ -93,6 +93,9 @@ pub struct Evidence {
     /// Whether the value is the CPU that a container has used while the loads were paused, in cores.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_idle_cpu: bool,
+    /// Whether the check is inconclusive because other programs starved the pods while its requests were slow.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_node_busy: bool,
     /// Failed requests in the time of `during`. Only set for a failed check of the failure rate of a load, without a window.
     #[serde(skip_serializing_if = "FailedRequests::is_empty")]
     pub failed_requests: FailedRequests,
@@ -281,6 +284,9 @@ pub struct ChecksState {
     /// Latest phases and faults that checks select. Samples arrive late, and a step forgets its times when it starts again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub episodes: Vec<Episode>,
+    /// Seconds in which the requests of a load have missed a check, by the name of the check.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub bad_seconds: BTreeMap<String, super::BadSeconds>,
     /// Cycles with and without the output, by the name of its check.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub output_cycles: BTreeMap<String, OutputCycles>,

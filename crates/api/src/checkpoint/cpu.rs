@@ -24,6 +24,10 @@ pub struct CpuSample {
     pub packets: f64,
     /// Number of those attempts.
     pub failed_connects: f64,
+    /// Seconds for which all programs on the node have run. Zero if that is unknown.
+    pub node_used: f64,
+    /// Seconds for which the processors of the node had no work.
+    pub node_idle: f64,
 }
 
 impl CpuSample {
@@ -38,6 +42,8 @@ impl CpuSample {
             throttled: sum.throttled + next.throttled,
             packets: sum.packets + next.packets,
             failed_connects: sum.failed_connects + next.failed_connects,
+            node_used: sum.node_used + next.node_used,
+            node_idle: sum.node_idle + next.node_idle,
         };
         samples.copied().reduce(add).filter(|sum| sum.seconds > 0.0)
     }
@@ -52,7 +58,8 @@ impl CpuSample {
         let are_times =
             0 <= self.from && self.from <= self.until && DateTime::from_timestamp_millis(self.until).is_some();
         let amounts = [self.seconds, self.used, self.waited, self.throttled, self.packets, self.failed_connects];
-        are_times && self.seconds >= 0.001 && amounts.iter().all(|amount| (0.0..1e12).contains(amount))
+        let mut amounts = amounts.iter().chain([&self.node_used, &self.node_idle]);
+        are_times && self.seconds >= 0.001 && amounts.all(|amount| (0.0..1e12).contains(amount))
     }
 }
 

@@ -366,4 +366,9 @@ pub struct LeakEvidence {
     /// Faults whose residues were judged, as `PHASE/STEP`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub judged_faults: Vec<String>,
+    /// Longest time for which a container was inspected. Only set if nothing leaks.
+    pub clean_hours: Option<f64>,
+    /// Clauses about resources and pods that a successful check hasn't judged.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<String>,
 }

@@ -268,6 +268,8 @@ pub struct LoadStatus {
     pub is_over: bool,
     /// Whether no check, expression or threshold reads the results.
     pub is_unjudged: bool,
+    /// Number of cores that all workers have used in their latest ticks.
+    pub cores: f64,
     /// Whether the load expects no reply, so that a server that hangs fails no request.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub expects_no_reply: bool,

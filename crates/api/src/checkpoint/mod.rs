@@ -14,12 +14,14 @@ use serde::{Deserialize, Serialize};
 use super::Condition;
 use crate::{
     Reason,
+    findings::{Finding, Incidents},
     records::{CycleHistory, SuccessRate},
     renames::is_earlier_digest,
     spec::step::DeleteAfter,
     status::condition::unobserved,
 };
 
+mod busy_node;
 mod cause;
 mod check;
 mod cluster;
@@ -37,6 +39,7 @@ mod results;
 mod section;
 mod signal;
 
+pub use busy_node::BadSeconds;
 pub use cause::Cause;
 pub use check::{
     BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, FailedRequests, Origin,
@@ -56,8 +59,8 @@ pub use reading::{Reading, SiteChange, WaitGroup, Waits};
 pub use release::{ComparedOperation, Images, OperationFigures, Operations, PhasePods, ReleaseEvidence, Versions};
 pub use residue::{CalmChange, EndedFault, Ledger, Residue, ResidueEvidence, Residues, Rise, RisenSite};
 pub use section::{
-    FailedPods, Failure, FailureClass, FaultShortfall, OutputValue, PhaseStatus, PreviousAttempt, Repetitions,
-    SavedPod, SectionKind, SectionStatus, StepFault, StepKey, StepState, StepStatus,
+    FailedPods, Failure, FailureClass, OutputValue, PhaseStatus, PreviousAttempt, Repetitions, SavedPod, SectionKind,
+    SectionStatus, StepFault, StepKey, StepState, StepStatus,
 };
 pub use signal::{SentSignal, SignalOutcome};
 
@@ -341,9 +344,6 @@ pub struct RunState {
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
-    /// Latest shortfall of up to five faults, by `PHASE/STEP`.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub shortfalls: BTreeMap<String, FaultShortfall>,
     /// Faults whose targets were replaced because a load didn't recover, by `PHASE/STEP`. Later cycles skip them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unrecovered_faults: BTreeSet<String>,
@@ -366,6 +366,11 @@ pub struct RunState {
     /// Outcomes and faults of all cycles.
     #[serde(skip_serializing_if = "CycleHistory::is_empty")]
     pub history: CycleHistory,
+    /// Failures and faults of the finished sections.
+    pub incidents: Option<Box<Incidents>>,
+    /// Most important findings and gaps so far.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
     /// State of checks and coverage conditions.
     pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.

@@ -138,6 +138,10 @@ pub struct MonitorStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub old_images: Vec<String>,
+    /// Latest ends of the containers of a `podHealth` monitor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub restarts: Vec<crate::findings::Restart>,
 }
 
 /// State of all monitors.

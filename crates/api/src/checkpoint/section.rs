@@ -405,15 +405,6 @@ impl SectionStatus {
     }
 }
 
-/// Cycles in which a fault has done less than its spec says.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct FaultShortfall {
-    /// Number of these cycles.
-    pub cycles: u32,
-    /// Explanation for the latest one.
-    pub message: String,
-}
-
 /// Fault that an `inject` step has injected, according to its outputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepFault {

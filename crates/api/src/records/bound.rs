@@ -191,6 +191,8 @@ impl Truncate for SummaryRecord {
             self.snapshots.clear();
             (self.provenance, self.evidence) = (None, None);
             self.history.faults.clear();
+            self.incidents = None;
+            self.findings.truncate(1);
             self.alerts.clear();
             self.monitors.clear();
             self.loads.clear();

@@ -9,6 +9,7 @@ use super::{EntryCauses, Environment, MetricSummary, RunRef, SuccessRate, Summar
 use crate::{
     ObjectStore, Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, RunPhase},
+    findings::{Finding, MAX_STATUS_FINDINGS},
     text,
 };
 
@@ -41,6 +42,9 @@ pub struct HistoryEntry {
     /// Results of checks and coverage conditions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<CheckResult>,
+    /// Most important findings and gaps, without their details. Empty in the entries of older releases.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
     /// Statistics of the metrics, without their course within the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<MetricSummary>,
@@ -78,6 +82,8 @@ impl From<&SummaryRecord> for HistoryEntry {
             }
             check
         };
+        let findings = summary.findings.iter().take(MAX_STATUS_FINDINGS);
+        let findings = findings.map(|it| Finding { details: Vec::new(), ..it.clone() }).collect();
         let message = text::cut(&text::without_colors(&summary.verdict.message), MAX_MESSAGE);
         Self {
             run: summary.run.clone(),
@@ -88,6 +94,7 @@ impl From<&SummaryRecord> for HistoryEntry {
             cycles: summary.cycles.clone(),
             success_rate: summary.success_rate,
             checks: summary.checks.iter().map(compact).collect(),
+            findings,
             metrics: summary.metrics.iter().map(|metric| MetricSummary { series: None, ..metric.clone() }).collect(),
             environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
             images: summary.tested_images(),
@@ -126,6 +133,7 @@ impl HistoryEntry {
             success_rate: self.success_rate,
             metrics: self.metrics.clone(),
             checks: self.checks.clone(),
+            findings: self.findings.clone(),
             environment: self.environment.clone().unwrap_or_default(),
             images: self.images.clone(),
             ..SummaryRecord::default()
@@ -158,11 +166,26 @@ impl HistoryEntry {
             || self.images.pop().is_some()
             || self.metrics.pop().is_some()
             || self.checks.pop().is_some()
+            || self.findings.pop().is_some()
     }
 
     /// Returns whether the run has tested the system, and has succeeded.
     pub fn is_success(&self) -> bool {
         self.verdict.phase == RunPhase::Succeeded && self.verdict.reason != Reason::DryRunSucceeded
+    }
+
+    /// Returns the findings of a failed run, without its gaps.
+    pub fn defects(&self) -> impl Iterator<Item = &Finding> {
+        let all = if self.verdict.phase == RunPhase::Failed { &self.findings[..] } else { &[] };
+        all.iter().filter(|finding| !finding.kind.is_gap())
+    }
+
+    /// Returns whether this run has the first finding of another one. Entries without findings are compared by the cause of their verdicts.
+    pub fn shares_failure_of(&self, other: &Self) -> bool {
+        match other.defects().next() {
+            Some(first) if self.defects().next().is_some() => self.defects().any(|it| it.id == first.id),
+            _ => self.failure().is_some() && self.failure() == other.failure(),
+        }
     }
 
     /// Returns the kind of the failure, or `None` unless the run has failed.

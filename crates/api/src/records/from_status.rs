@@ -276,6 +276,9 @@ impl SummaryRecord {
             checks: status.check_results().to_vec(),
             not_tested: status.omissions(),
             metrics: status.metrics.iter().filter_map(metric_summary).chain(latencies).collect(),
+            findings: status.findings.clone(),
+            incidents: status.incidents.as_deref().cloned(),
+            recent_cycles: status.recent_cycles.clone(),
             history: status.history.clone(),
             loads,
             ..Self::default()

@@ -35,12 +35,20 @@ impl RunState {
 
     /// Returns the parts of a soak that the spec leaves out, and those that the run couldn't judge, each with its reason.
     pub fn omissions(&self) -> Vec<String> {
+        self.untested_spins().chain(self.named_omissions().cloned()).collect()
+    }
+
+    /// Returns the omission for each pod whose spin couldn't be tested.
+    pub fn untested_spins(&self) -> impl Iterator<Item = String> {
         let pauses = self.monitors().iter().filter_map(|monitor| monitor.idle.as_ref());
-        let busy = pauses.filter(|idle| idle.state == IdleState::HasTraffic).map(|IdleCpu { pod, .. }| {
+        pauses.filter(|idle| idle.state == IdleState::HasTraffic).map(|IdleCpu { pod, .. }| {
             format!("whether pod {pod} spins (because it stayed busy without requests, but had other traffic)")
-        });
-        let of_release = self.release_evidence().into_iter().flat_map(|release| &release.gaps);
-        busy.chain(of_release.chain(&self.not_tested).cloned()).collect()
+        })
+    }
+
+    /// Returns the omissions that the comparison of a release and the spec name.
+    pub fn named_omissions(&self) -> impl Iterator<Item = &String> {
+        self.release_evidence().into_iter().flat_map(|release| &release.gaps).chain(&self.not_tested)
     }
 }
 

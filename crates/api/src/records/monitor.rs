@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Collection, InspectionRecord, MatchedLine, Profiling};
 use crate::{
     checkpoint::{Alert, AlertState, PhaseCpu, PodUsage, Starvation, Waits},
+    findings::Restart,
     spec::monitor::{AlertPolicy, MonitorKind, Severity},
 };
 use soak_analysis::{Bucket, Series};
@@ -170,4 +171,7 @@ pub struct MonitorRecord {
     /// Places at which up to two pods of a `podLeaks` monitor waited when a load failed to recover. Only in the records of sections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<Waits>,
+    /// Up to 16 ends of the containers of a `podHealth` monitor, with their reasons. Only in the records of sections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restarts: Vec<Restart>,
 }

@@ -101,10 +101,10 @@ impl From<&HistoryEntry> for EarlierRun {
 impl Recurrence {
     /// Compares a run with the `earlier` ones, oldest first. Returns `None` unless the run has failed.
     pub fn find(schedule: &str, earlier: &[HistoryEntry], run: &HistoryEntry) -> Option<Self> {
-        let failure = run.failure()?;
+        run.failure()?;
         let success = earlier.iter().rposition(HistoryEntry::is_success);
         let (before, since_success) = earlier.split_at(success.unwrap_or(0));
-        let is_same = |entry: &&HistoryEntry| entry.failure() == Some(failure);
+        let is_same = |entry: &&HistoryEntry| entry.shares_failure_of(run);
         let ongoing: Vec<_> = since_success.iter().filter(is_same).collect();
         let past: Vec<_> = before.iter().filter(is_same).collect();
         let occurrence = match (ongoing.first(), past.last()) {

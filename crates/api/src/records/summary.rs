@@ -16,6 +16,7 @@ use super::{
 use crate::{
     Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},
+    findings::{Finding, Incidents},
     spec::criteria::Percentile,
 };
 
@@ -153,6 +154,11 @@ pub struct SummaryRecord {
     /// Parts of a soak that the spec leaves out, as `spec.criteria.notTested` names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,
+    /// Findings and gaps, the most important one first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
+    /// Failures and faults of all sections. Unset in the summaries of older releases.
+    pub incidents: Option<Incidents>,
     /// Last ten cycles, oldest first.
     pub recent_cycles: Vec<CycleSummary>,
     /// Outcomes and faults of all cycles.

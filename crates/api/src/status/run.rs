@@ -16,6 +16,7 @@ use crate::{
         encoding::{CheckpointError, MAX_BYTES, read, write},
         is_zero,
     },
+    findings::{Finding, FindingKind},
     renames::{self, table::RUN_STATUS},
     spec::monitor::Severity,
     status::condition::unobserved,
@@ -79,6 +80,9 @@ struct StoredStatus {
     /// Results of `spec.criteria.checks` and `spec.criteria.coverage`. They are updated after each cycle.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     checks: Vec<CheckStatus>,
+    /// Up to 12 findings and gaps, the most important one first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    findings: Vec<FindingStatus>,
     /// Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     joins_baseline: bool,
@@ -104,6 +108,38 @@ struct StoredStatus {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = MAX_BYTES))]
     checkpoint: String,
+}
+
+/// A finding or a gap.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct FindingStatus {
+    /// Name that is the same in the next run.
+    id: String,
+    /// Kind, such as `Leak`.
+    #[schemars(with = "String")]
+    kind: FindingKind,
+    /// Whether the run couldn't test this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    gap: bool,
+    /// Claim with its figures.
+    message: String,
+    /// Fault or phase of the first occurrence.
+    during: Option<String>,
+    /// Time of the first occurrence.
+    first_at: Option<DateTime<Utc>>,
+    /// Change that removes it.
+    fix: String,
+    /// Way to leave this test out.
+    skip: Option<String>,
+}
+
+impl From<&Finding> for FindingStatus {
+    fn from(finding: &Finding) -> Self {
+        let Finding { id, kind, message, during, first_at, fix, skip, details: _, source: _ } = finding.clone();
+        Self { id, kind, gap: kind.is_gap(), message, during, first_at, fix, skip }
+    }
 }
 
 /// A step that is running.
@@ -287,6 +323,7 @@ impl StoredStatus {
             cycles: cycles.clone(),
             success_rate: status.success_rate.clone(),
             checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
+            findings: status.findings.iter().map(Into::into).collect(),
             joins_baseline: status.joins_baseline(),
             roles: roles.clone(),
             role_swaps: status.role_swaps,

@@ -37,7 +37,7 @@ use soak_plan::{
 
 pub(super) use results::{describe_activity, variable};
 pub(super) use ticks::find_failing_phase;
-pub(super) use verdict::{Unjudged, find_unjudged_failure, notes};
+pub(super) use verdict::{Note, Unjudged, find_unjudged_failure, notes};
 
 /// State of the loads, as the steps of the current phase see it.
 #[derive(Default)]
@@ -185,6 +185,9 @@ fn advance_load<'a>(
     }
     decision.meet(demand, &mut status.started_workers);
     let Decision { added, ticks, .. } = decision;
+    if let Some(cores) = find_cores(&ticks, load.workers) {
+        load.cores = cores;
+    }
     load.totals.merge(&added);
     load.section.merge(&added);
 
@@ -216,6 +219,14 @@ fn advance_load<'a>(
         }
     }
     Some(Counted { load: &load_plan.name, results: added, ticks, until: counted_until, is_last: is_dropped })
+}
+
+/// Returns the cores that all workers have used, or `None` without ticks.
+#[expect(clippy::cast_precision_loss, reason = "times are far below 2^53")]
+fn find_cores(ticks: &[Arc<Tick>], workers: u32) -> Option<f64> {
+    let used: f64 = ticks.iter().map(|tick| tick.cpu as f64).sum();
+    let time: f64 = ticks.iter().map(|tick| tick.until.saturating_sub(tick.from) as f64).sum();
+    (time > 0.0).then(|| (100.0 * f64::from(workers) * used / time).round() / 100.0)
 }
 
 /// Returns what the run wants from a load, and the key of its step while that is live.

@@ -11,6 +11,7 @@ const MAX_EXCEPTION: usize = 200;
 
 /// Part of the verdict's message about a load.
 pub(crate) struct Note {
+    pub load: String,
     pub message: String,
     /// Whether too little of the load was sent or answered.
     pub prevents_success: bool,
@@ -65,7 +66,7 @@ fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
         load.totals.last_exception.iter().map(|it| format!("last exception: {}", text::cut(it, MAX_EXCEPTION))),
     );
     parts.extend(load.warnings.iter().map(|warning| format!("warning: {}", warning.message())));
-    Note { message: format!("load {}: {}", load.name, parts.join(", ")), prevents_success }
+    Note { load: load.name.clone(), message: format!("load {}: {}", load.name, parts.join(", ")), prevents_success }
 }
 
 /// Returns why the results of a load prove too little.
@@ -114,12 +115,7 @@ fn name_requests(load: &LoadStatus) -> Vec<String> {
     };
     let redirected = describe(|tally| tally.redirects, "were redirects (set expectedStatus if that is right)");
     let rejected = describe(|tally| if tally.has_only_client_errors() { 0 } else { tally.client_errors }, "got a 4xx");
-    let untested: Vec<&str> =
-        named().filter(|(_, tally)| tally.has_only_client_errors()).map(|(name, _)| name.as_str()).collect();
-    // The obstacle says so if this applies to all requests.
-    let is_news = !untested.is_empty() && !load.totals.total().was_always_rejected();
-    let untested = is_news.then(|| format!("{} only ever got a 4xx", untested.join(" and ")));
-    describe(|tally| tally.failures, "failed").chain(untested).chain(rejected).chain(redirected).collect()
+    describe(|tally| tally.failures, "failed").chain(rejected).chain(redirected).collect()
 }
 
 fn describe_problems(plan: &LoadPlan, load: &LoadStatus) -> impl Iterator<Item = String> {

@@ -8,6 +8,7 @@
 
 mod freshness;
 mod gaps;
+mod restarts;
 mod samples;
 
 #[cfg(test)]
@@ -19,7 +20,7 @@ use chrono::{DateTime, SubsecRound, Utc};
 use serde_json::json;
 
 use super::Context;
-use crate::{faults, roles, signals, time::outages, verdict::checks::leaks};
+use crate::{busy_node, faults, roles, signals, time::outages, verdict::checks::leaks};
 use freshness::request_evaluation;
 use gaps::{add_failed_time, failing_since, measure_downtime};
 use soak_api::{
@@ -37,6 +38,7 @@ use soak_plan::{
 };
 
 pub use crate::verdict::checks::episodes::ignored_times;
+pub use restarts::restarts;
 pub use samples::{STATUS_BUCKETS, bucket_width, observed_until, samples};
 
 pub(super) use samples::{archive_section, store_restarts, store_samples, variable};
@@ -98,6 +100,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     let observations = &context.observations.monitors;
     let observed = plan.monitors.iter().filter_map(|monitor| Some((monitor, observations.get(&monitor.name)?)));
     for (monitor, observation) in observed.clone() {
+        restarts::store(&monitor.name, observation, &mut alerts, context);
         update_alerts(monitor, observation, &status.roles, &mut alerts, context);
     }
     let now = context.now;
@@ -115,7 +118,10 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     }
     let failing = alerts.items.iter().filter(|alert| alert.policy == AlertPolicy::FailRun && alert.fired_at.is_some());
     if alerts.failure.is_none()
-        && let Some(alert) = failing.filter(counts).min_by_key(|alert| alert.fired_at)
+        && let Some(alert) = failing
+            .filter(counts)
+            .filter(|it| !busy_node::explains_alert(&alerts, it))
+            .min_by_key(|alert| alert.fired_at)
     {
         alerts.failure = Some(describe_alert(alert));
         alerts.failure_cause = as_cause(alert);

@@ -91,11 +91,12 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
             return;
         }
         checks::update_results(plan, status, context);
-        Some(verdict::evaluate(plan, status))
+        Some(verdict::evaluate(plan, status, context))
     } else {
-        verdict::evaluate_early(plan, status)
+        verdict::evaluate_early(plan, status, context)
     };
-    if let Some(verdict::Conclusion { reason, message, cause }) = result {
+    if let Some(verdict::Conclusion { reason, message, cause, from_spec }) = result {
+        status.incidents.get_or_insert_default().from_spec = from_spec;
         terminate_for(cause, status, reason, &message, context);
     }
 }

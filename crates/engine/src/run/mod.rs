@@ -33,9 +33,13 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Context, loads, monitor};
 use crate::{
+    busy_node::Overloads,
     terminate,
     time::clock_skew,
-    verdict::checks::{self, leaks},
+    verdict::{
+        checks::{self, leaks},
+        findings,
+    },
 };
 use ending::{check_completion, check_interruption, finish, store_summary_and_finish};
 use soak_api::{
@@ -74,6 +78,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     stored_times::correct(plan, status, context.now);
     clusters::update_status(plan, status, context);
     let stored_alerts = status.alerts.clone();
+    context.overloads = Overloads::find(plan, status, context);
     monitor::advance(plan, status, context);
     checks::restore_samples(plan, status, context);
     let pending = status.records.pending_upload.len();
@@ -101,6 +106,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     objects::delete_obsolete_pods(status, context);
     objects::stop_leftover_containers(status, context);
     drop_outdated_effects(status, context);
+    findings::update(plan, status, context);
     conditions::update(Some(plan), status, context);
 }
 

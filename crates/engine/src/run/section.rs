@@ -4,7 +4,7 @@ use chrono::{SubsecRound, TimeDelta};
 
 use super::{hold, objects, phase, records, step};
 use crate::{
-    Context, SectionContext, backoff, faults, loads, monitor,
+    Context, SectionContext, backoff, busy_node, faults, loads, monitor,
     run::totals,
     signals,
     time::{delays, outages},
@@ -268,6 +268,7 @@ fn finish(section: &mut SectionStatus, plan: &Plan, status: &RunState, context: 
         }
         failure => failure.or_else(|| alert(&[AlertPolicy::FailCycle, AlertPolicy::FailRun, AlertPolicy::Abort])),
     };
+    let failure = failure.map(|failure| busy_node::excuse(section, status, failure, context.now));
     let failure = failure.or_else(|| faults::check_effects(plan, section));
     let mut failure = failure.or_else(|| check_executed(plan.section(section.section), section));
     section.finished_at = Some(context.now);

@@ -1,14 +1,12 @@
 //! Adds a finished section to the totals of the run: counters, metrics and recent cycles.
 
-use std::collections::BTreeMap;
-
 use chrono::{DateTime, Utc};
 
 use crate::{
     Context, faults, monitor, roles,
     run::hold,
     signals,
-    verdict::{self, checks},
+    verdict::{self, checks, findings},
 };
 use soak_analysis::Sketch;
 use soak_api::{
@@ -18,7 +16,7 @@ use soak_api::{
         SectionStatus, StepStatus,
     },
     names::event,
-    records::{CycleRecord, Environment, MetricValues, RunRef},
+    records::{CycleRecord, MetricValues},
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, run::classify::is_infrastructure};
@@ -26,7 +24,12 @@ use soak_plan::{Effect, ObjectEventType, Plan, run::classify::is_infrastructure}
 /// Adds a section whose record is stored.
 pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunState, context: &mut Context<'_>) {
     let outcome = section.outcome.unwrap_or(Outcome::Inconclusive);
+    let record = findings::record(plan, &section, status, context.now);
     monitor::archive_section(plan, section.finished_at.unwrap_or(context.now), status, context);
+    // A cycle without a record doesn't count.
+    if section.section != SectionKind::Cycle || context.observations.record.digest().is_some() {
+        findings::add_section(plan, &record, status.incidents.get_or_insert_default());
+    }
     match section.section {
         SectionKind::Setup => {
             status.setup_completed = outcome == Outcome::Succeeded;
@@ -49,7 +52,7 @@ pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunS
             status.cleanup_completed = true;
             status.cleanup_failure = section.failure;
         }
-        SectionKind::Cycle => add_cycle(plan, &section, outcome, status, context),
+        SectionKind::Cycle => add_cycle(plan, &section, &record, status, context),
     }
 }
 
@@ -58,7 +61,14 @@ fn keep_readable_fields(StepStatus { name, outputs, state, attempt, reason, exit
     StepStatus { name, outputs, state, attempt, reason, exit_code, ..StepStatus::default() }
 }
 
-fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mut RunState, context: &mut Context<'_>) {
+fn add_cycle(
+    plan: &Plan,
+    section: &SectionStatus,
+    record: &CycleRecord,
+    status: &mut RunState,
+    context: &mut Context<'_>,
+) {
+    let outcome = record.outcome;
     let Some(digest) = context.observations.record.digest().map(str::to_owned) else { return };
     let counts = &mut status.cycles;
     counts.completed += 1;
@@ -108,9 +118,8 @@ fn add_cycle(plan: &Plan, section: &SectionStatus, outcome: Outcome, status: &mu
     // The intervals take too long to compute them in each decision.
     verdict::update_success_rate(plan, status);
     // Reports get the same measurements from the stored record.
-    let record = CycleRecord::from_status(&RunRef::default(), section, &BTreeMap::new(), &Environment::default());
     let measurements = record.measurements();
-    status.history.add(&record);
+    status.history.add(record);
     // The status of each load has its latencies, with a higher precision.
     let is_latency = |metric: &str| MetricName::parse(metric).figure() == Some(RequestFigure::Latency);
     let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));

@@ -77,6 +77,7 @@ impl Shop {
                 throttled,
                 packets,
                 failed_connects,
+                ..CpuSample::default()
             });
             let function = |name: &str, cores: f64| FunctionTime {
                 function: name.into(),

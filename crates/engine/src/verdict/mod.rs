@@ -3,14 +3,18 @@
 //! This folder reads finished sections. It may use the results of loads and monitors, but advances nothing.
 
 pub(crate) mod checks;
+pub(crate) mod findings;
+mod message;
+mod spec_gaps;
 
-use super::{loads, monitor};
-use crate::{faults, signals};
+use crate::{Context, faults, monitor};
+use message::Message;
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Cause, CheckResult, Outcome, RunPhase},
-    records::{NO_WORK, SuccessRate, only_watches},
+    findings::Finding,
+    records::SuccessRate,
     spec::criteria::EarlyStop,
 };
 use soak_plan::Plan;
@@ -73,130 +77,56 @@ pub(super) struct Conclusion {
     pub reason: Reason,
     pub message: String,
     pub cause: Cause,
+    /// Findings and gaps that only the spec shows.
+    pub from_spec: Vec<Finding>,
 }
 
-/// Evaluates the criteria of a run.
-pub(super) fn evaluate(plan: &Plan, status: &RunState) -> Conclusion {
-    let (reason, message) = evaluate_criteria(plan, status);
-    // Errors of the environment say nothing about the system, but a check of its successful cycles does.
-    let has_failed_check = status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed);
-    let is_infrastructure = reason == Reason::CriteriaNotMet
-        && status.infrastructure_failures == status.cycles.failed
-        && !(has_failed_check && status.cycles.succeeded > 0);
-    let reason = if is_infrastructure { Reason::InfrastructureError } else { reason };
-    let (reason, message) = match monitor::longest_gap(plan, status) {
-        Some(gap) if gap.is_long && reason == Reason::CriteriaMet => {
-            (Reason::Inconclusive, format!("{}; {message}", gap.message))
-        }
-        Some(gap) => (reason, format!("{message}; {}", gap.message)),
-        None => (reason, message),
-    };
-    let message = monitor::without_samples(plan, status).iter().take(5).fold(message, |message, name| {
-        format!("{message}; warning: monitor {name} had no sample, so check its query or selector")
-    });
-    let message = match (status.cycles_without_overlap, status.cycles.completed) {
-        (0, _) => message,
-        (missed, all) => format!("{message}; in {missed} of {all} cycles, a fault overlapped no step (NoOverlap)"),
+/// Evaluates the criteria of a run. Failed cycles and checks fail it. Otherwise, a gap can prevent its success.
+pub(super) fn evaluate(plan: &Plan, status: &RunState, context: &Context<'_>) -> Conclusion {
+    let (of_cycles, cycles) = evaluate_criteria(plan, status);
+    let mut from_spec = spec_gaps::find(plan, status);
+    if of_cycles == Reason::Inconclusive {
+        from_spec.insert(0, spec_gaps::undecided_cycles(cycles.clone()));
+    }
+    let failure = find_failure(&of_cycles, &from_spec, status);
+    let (reason, cause) = failure.clone().unwrap_or((Reason::CriteriaMet, Cause::Other));
+    let verdict = soak_api::records::Verdict { phase: RunPhase::Failed, reason, message: String::new(), cause };
+    let all = findings::find(plan, status, verdict, &from_spec, context);
+    let lacks_baseline =
+        |gap: &Finding| check_of(gap, status).is_some_and(|it| checks::lacks_baseline(&it.evidence, status));
+    let obstacles = all.iter().filter(|gap| gap.kind.prevents_success());
+    let (reason, cause, lead) = match (failure, obstacles.min_by_key(|gap| lacks_baseline(gap))) {
+        (Some((reason, cause)), _) => (reason, cause, all.first().filter(|first| !first.kind.is_gap())),
+        (None, Some(gap)) if lacks_baseline(gap) => (Reason::NoBaseline, Cause::Other, Some(gap)),
+        (None, Some(gap)) if gap.source == Cause::Signal => (Reason::Inconclusive, Cause::Signal, Some(gap)),
+        (None, Some(gap)) => (Reason::Inconclusive, Cause::Other, Some(gap)),
+        (None, None) => (Reason::CriteriaMet, Cause::Other, None),
     };
     let message =
-        faults::describe_shortfalls(status).fold(message, |message, shortfall| format!("{message}; {shortfall}"));
-    let untested = faults::find_untested(plan, status);
-    let names = untested.iter().take(5).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
-    let (reason, message) = match untested.first() {
-        Some(fault) if fault.is_required && reason == Reason::CriteriaMet => {
-            (Reason::Inconclusive, format!("no cycle has tested these faults: {names}; {message}"))
-        }
-        Some(_) => (reason, format!("{message}; no cycle has tested these faults: {names}")),
-        None => (reason, message),
-    };
-    let (reason, message) =
-        loads::notes(plan, status).into_iter().fold((reason, message), |(reason, message), note| {
-            if note.prevents_success && reason == Reason::CriteriaMet {
-                (Reason::Inconclusive, format!("{}; {message}", note.message))
-            } else {
-                (reason, format!("{message}; {}", note.message))
-            }
-        });
-    let remarks = status.release_evidence().into_iter().flat_map(|release| &release.remarks);
-    let message = remarks.fold(message, |message, remark| format!("{message}; {remark}"));
-    let message = if tests_no_work(plan) { format!("{message}; {NO_WORK}") } else { message };
-    let message = match &status.omissions()[..] {
-        [] => message,
-        parts => format!("{message}; not tested: {}", parts.join(", ")),
-    };
-    let conclusion = apply_signals(apply_checks(reason, message, status), status);
-    let has_failed = matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
-    match loads::find_unjudged_failure(plan, status).filter(|_| !has_failed) {
-        Some(loads::Unjudged { load, message }) => Conclusion {
-            reason: Reason::CriteriaNotMet,
-            message: format!("{message}; {}", conclusion.message),
-            cause: Cause::FailedRequests { load },
-        },
-        None => conclusion,
-    }
+        Message { plan, status, lead, all: &all, cycles, have_cycles_failed: of_cycles == Reason::CriteriaNotMet };
+    Conclusion { reason, message: message.describe(), cause, from_spec }
 }
 
-/// Prevents the success of a run in which the signal of an inspector has failed.
-fn apply_signals(conclusion: Conclusion, status: &RunState) -> Conclusion {
-    let Some(signal) = signals::describe_worst(status) else { return conclusion };
-    if matches!(conclusion.reason, Reason::CriteriaNotMet | Reason::InfrastructureError) {
-        return Conclusion { message: format!("{}; {signal}", conclusion.message), ..conclusion };
+/// Returns why a run fails, if it does.
+fn find_failure(of_cycles: &Reason, from_spec: &[Finding], status: &RunState) -> Option<(Reason, Cause)> {
+    let failed = status.check_results().iter().filter(|it| it.status.outcome == Outcome::Failed);
+    let check = failed.min_by_key(|check| !check.evidence.breaks_responses());
+    if *of_cycles == Reason::CriteriaNotMet {
+        // Errors of the environment say nothing about the system, but a check of its successful cycles does.
+        let is_infrastructure =
+            status.infrastructure_failures == status.cycles.failed && !(check.is_some() && status.cycles.succeeded > 0);
+        let reason = if is_infrastructure { Reason::InfrastructureError } else { Reason::CriteriaNotMet };
+        return Some((reason, last_cause(status)));
     }
-    Conclusion {
-        reason: Reason::Inconclusive,
-        message: format!("{signal}; {}", conclusion.message),
-        cause: Cause::Signal,
-    }
+    let of_load = || from_spec.iter().find(|it| !it.kind.is_gap()).map(|finding| finding.source.clone());
+    let cause = check.map(|check| Cause::Check { check: check.status.name.clone() }).or_else(of_load)?;
+    Some((Reason::CriteriaNotMet, cause))
 }
 
-fn tests_no_work(plan: &Plan) -> bool {
-    let steps: Vec<&str> = plan.phases.iter().flat_map(|phase| &phase.steps).map(|step| step.action.kind()).collect();
-    let monitors: Vec<_> = plan.monitors.iter().map(|monitor| monitor.source.kind()).collect();
-    plan.loads.is_empty() && only_watches(&steps, &monitors)
-}
-
-/// Combines the verdict on the cycles with the results of the checks. The worse one counts, and comes first in the message.
-fn apply_checks(reason: Reason, message: String, status: &RunState) -> Conclusion {
-    let results = status.check_results();
-    let with = |outcome| results.iter().filter(|it| it.status.outcome == outcome).collect::<Vec<_>>();
-    let (mut failed, inconclusive) = (with(Outcome::Failed), with(Outcome::Inconclusive));
-    failed.sort_by_key(|check| !check.evidence.breaks_responses());
-    let explain = |CheckResult { status, .. }: &CheckResult, verb: &str| {
-        format!("check {} {verb}: {}", status.name, status.message)
-    };
-    let accepted: Vec<&str> = results.iter().filter(|it| it.evidence.accepted).map(|it| &*it.status.name).collect();
-    let accepted =
-        if accepted.is_empty() { String::new() } else { format!(" (accepted regressions: {})", accepted.join(", ")) };
-    let counts = format!("{} of {} checks succeeded{accepted}", with(Outcome::Succeeded).len(), results.len());
-    let undecided = inconclusive.iter().find(|it| !checks::lacks_baseline(&it.evidence, status));
-    let first_comes = |reason, explanation: String, cause| Conclusion {
-        reason,
-        message: format!("{explanation}; {counts}; {message}"),
-        cause,
-    };
-    match (&reason, failed.first(), undecided, inconclusive.first()) {
-        (Reason::CriteriaMet | Reason::Inconclusive, Some(check), ..) => first_comes(
-            Reason::CriteriaNotMet,
-            explain(check, "failed"),
-            Cause::Check { check: check.status.name.clone() },
-        ),
-        (Reason::CriteriaMet, _, Some(check), _) => {
-            first_comes(Reason::Inconclusive, explain(check, "is inconclusive"), Cause::Other)
-        }
-        (Reason::CriteriaMet, .., Some(check)) => {
-            first_comes(Reason::NoBaseline, explain(check, "is inconclusive"), Cause::Other)
-        }
-        _ => {
-            let have_cycles_failed = matches!(reason, Reason::CriteriaNotMet | Reason::InfrastructureError);
-            let cause = if have_cycles_failed { last_cause(status) } else { Cause::Other };
-            let message = if results.is_empty() { message } else { format!("{message}; {counts}") };
-            // One run lists all that it has found.
-            let leak = failed.iter().find(|check| check.evidence.leak.is_some() || check.evidence.is_idle_cpu);
-            let message =
-                leak.map_or_else(|| message.clone(), |leak| format!("{message}; {}", explain(leak, "failed")));
-            Conclusion { reason, message, cause }
-        }
-    }
+/// Returns the check that shows a finding.
+fn check_of<'a>(finding: &Finding, status: &'a RunState) -> Option<&'a CheckResult> {
+    let Cause::Check { check } = &finding.source else { return None };
+    status.check_results().iter().find(|it| it.status.name == *check)
 }
 
 fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
@@ -212,7 +142,7 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
     }
     let Some(required) = plan.criteria.min_success_rate else {
         return if counts.failed > 0 {
-            (Reason::CriteriaNotMet, format!("{summary}; all cycles must succeed{}", describe_last_failure(status)))
+            (Reason::CriteriaNotMet, format!("{summary}; all cycles must succeed"))
         } else if counts.inconclusive > 0 {
             (Reason::Inconclusive, format!("{summary}, {} inconclusive; all cycles must succeed", counts.inconclusive))
         } else {
@@ -223,17 +153,13 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
         return if rate(passed, trials).is_some_and(|rate| rate >= required) {
             (Reason::CriteriaMet, format!("{summary}; the required success rate is {required}"))
         } else {
-            let last = describe_last_failure(status);
-            (Reason::CriteriaNotMet, format!("{summary}; the required success rate is {required}{last}"))
+            (Reason::CriteriaNotMet, format!("{summary}; the required success rate is {required}"))
         };
     };
     let summary = format!("{summary}: {} at {confidence} confidence", status.success_rate);
     match rate_verdict(plan, passed, trials, required, confidence) {
         Verdict::Passed => (Reason::CriteriaMet, format!("{summary}; the required success rate is {required}")),
-        Verdict::Failed => (
-            Reason::CriteriaNotMet,
-            format!("{summary}; the required success rate is {required}{}", describe_last_failure(status)),
-        ),
+        Verdict::Failed => (Reason::CriteriaNotMet, format!("{summary}; the required success rate is {required}")),
         Verdict::Inconclusive => (
             Reason::Inconclusive,
             format!("{summary}; more cycles are needed to confirm the required success rate of {required}"),
@@ -242,14 +168,14 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
 }
 
 /// Evaluates the criteria before the last cycle. Returns `None` if the run must continue.
-pub(super) fn evaluate_early(plan: &Plan, status: &RunState) -> Option<Conclusion> {
+pub(super) fn evaluate_early(plan: &Plan, status: &RunState, context: &Context<'_>) -> Option<Conclusion> {
     if trials(status) == 0 {
         return None;
     }
     let is_settled = plan.criteria.early_stop != EarlyStop::Never
         && (checks::has_final_failure(plan, status) || is_settled_by_cycles(plan, status));
     is_settled.then(|| {
-        let mut conclusion = evaluate(plan, status);
+        let mut conclusion = evaluate(plan, status, context);
         conclusion.message.push_str("; ended early, because the verdict is settled");
         conclusion
     })
@@ -352,15 +278,24 @@ pub(super) fn final_phase(status: &RunState) -> RunPhase {
     }
 }
 
-/// Returns the reason and the message of a finished run.
-pub(super) fn final_message(status: &RunState) -> (Reason, String) {
-    let (mut reason, mut message) = status.termination.as_ref().map_or_else(
-        || (Reason::InfrastructureError, String::new()),
-        |termination| (termination.reason.clone(), termination.message.clone()),
-    );
+/// Returns the reason of a run whose termination is set.
+fn final_reason(status: &RunState) -> Reason {
+    let reason = status.termination.as_ref().map_or(Reason::InfrastructureError, |it| it.reason.clone());
     let has_not_failed = [Reason::CriteriaMet, Reason::Inconclusive, Reason::NoBaseline].contains(&reason);
     if has_not_failed && final_phase(status) == RunPhase::Failed {
-        reason = if status.cleanup_failure.is_some() { Reason::CleanupFailed } else { Reason::LeftBehind };
+        return if status.cleanup_failure.is_some() { Reason::CleanupFailed } else { Reason::LeftBehind };
+    }
+    reason
+}
+
+/// Returns the reason and the message of a finished run.
+pub(super) fn final_message(status: &RunState) -> (Reason, String) {
+    let reason = final_reason(status);
+    let mut message = status.termination.as_ref().map_or_else(String::new, |it| it.message.clone());
+    if let Some(first) = status.findings.first().filter(|it| !it.kind.is_gap() && it.source != status.cause())
+        && final_phase(status) == RunPhase::Aborted
+    {
+        message = format!("{message}; until then, {}", first.message);
     }
     if let Some(failure) = &status.cleanup_failure {
         message = format!("{message}; the cleanup failed: {}: {}", failure.reason, failure.message);

@@ -18,7 +18,10 @@ use super::{
 use crate::{
     cluster::Cluster,
     error::CliError,
-    output::print::{print, warn},
+    output::{
+        findings,
+        print::{print, warn},
+    },
     report::{self, RunRecords},
 };
 use soak_api::{
@@ -84,6 +87,12 @@ pub(super) async fn wait_for_verdict(
             records_from_status(cluster, finished)
         })),
     };
+    if let Some(records) = &records {
+        let lines = findings::lines(&report::findings(records));
+        for line in lines.iter().map(String::as_str).chain(lines.first().map(|_| "")) {
+            warn(format_args!("{line}"));
+        }
+    }
     match (records, report) {
         (Some(records), Some(directory)) if finished.is_ok() => {
             write_report(Source::Cluster(cluster), &records, None, &directory).await?;

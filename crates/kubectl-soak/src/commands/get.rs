@@ -18,6 +18,7 @@ use crate::{
     cluster::{self, Cluster},
     error::CliError,
     output::{
+        findings,
         print::{print, print_data, print_streamed, print_styled, warn},
         screen::{self, Screen},
         table::format_table,
@@ -225,6 +226,9 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
             let _ = writeln!(text, "{:<14}{style}{value}{style:#}", format!("{name}:"));
         }
     }
+    for line in findings::lines(&status.findings) {
+        let _ = writeln!(text, "{}", format_line(&clean(&line), columns));
+    }
     let section = status.current_section.as_ref().filter(|_| !status.phase.is_final());
     let cycle = section.map(|section| section.cycle.to_string());
     let is_current = |injection: &&FailureInjection| {
@@ -280,6 +284,12 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
         }
     }
     text
+}
+
+/// Wraps a line, and keeps its indentation.
+fn format_line(line: &str, columns: Option<usize>) -> String {
+    let indent = line.len() - line.trim_start().len();
+    format!("{}{}", &line[..indent], screen::wrap(line.trim_start(), indent, columns))
 }
 
 /// Returns the fields at the top of the view.

@@ -16,6 +16,7 @@ mod get;
 mod input_tests;
 mod logs;
 mod migrate;
+mod news;
 mod rbac;
 mod records;
 mod remaining;

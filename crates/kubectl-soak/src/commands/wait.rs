@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use futures::StreamExt;
 
+use super::news::News;
 use crate::{
     cluster::Cluster,
     error::CliError,
@@ -18,11 +19,14 @@ use soak_api::{
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Waits until a run has finished, and prints a line for each change of its progress. Returns the finished run.
+/// Waits until a run has finished, and prints a line for each change of its progress. Faults and findings go to standard error. Returns the finished run.
 pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRun, CliError> {
-    let mut printed = String::new();
+    let (mut printed, mut news) = (String::new(), News::default());
     let finished = follow(cluster, name, async |run| {
         let status = run.status.clone().unwrap_or_default();
+        for line in news.lines(&status) {
+            warn(format_args!("{line}"));
+        }
         if let Some(line) = describe_untested(&status.untested()) {
             print(&format!("{line}\n"))?;
         }

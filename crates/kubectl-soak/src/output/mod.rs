@@ -2,7 +2,7 @@
 //!
 //! This folder may use the reports, but no command.
 
-pub(crate) mod advice;
+pub(crate) mod findings;
 pub(crate) mod print;
 pub(crate) mod screen;
 pub(crate) mod table;

@@ -81,7 +81,7 @@ fn growing_memory_is_reported_with_time_until_limit() {
 fn findings_with(monitor: MonitorRecord) -> String {
     let mut records = run("tonight", SampleOptions::default());
     records.summary.as_mut().unwrap().monitors = vec![monitor];
-    super::sentences::findings::findings(&create_report(&records, None), &records).join("\n")
+    super::sentences::notes::notes(&create_report(&records, None), &records).join("\n")
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn restart_hides_no_growth_of_memory() {
 fn short_runs_are_not_reported_as_equal() {
     let short = SampleOptions { cycles: 2, outputs: 1, ..SampleOptions::default() };
     let (report, records, _) = render_sample(short, Some(SampleOptions { seed: 3, ..short }));
-    let findings = super::sentences::findings::findings(&report, &records);
+    let findings = super::sentences::notes::notes(&report, &records);
     assert!(findings.contains(&"No metric is proven to differ from last-week: 5 had too few values.".to_owned()));
 }
 

@@ -9,6 +9,7 @@ use super::{Inspections, MatchedLines, MonitorPlan, PodSeries, RecentEvaluations
 use soak_analysis::{Series, Sketch};
 use soak_api::{
     checkpoint::{MonitorStatus, PodUsage},
+    findings::Restart,
     spec::monitor::AlertPolicy,
     text,
 };
@@ -249,6 +250,8 @@ pub struct MonitorObservation {
     pub inspections: Inspections,
     /// Images of the pods. Empty unless they prove the versions of a release.
     pub images: Vec<super::PodImage>,
+    /// Latest ends of the containers of a `podHealth` monitor, oldest first.
+    pub restarts: Vec<Restart>,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -287,6 +290,7 @@ impl MonitorObservation {
             lines: MatchedLines::default(),
             inspections: Inspections::default(),
             images: Vec::new(),
+            restarts: Vec::new(),
             is_recorded: false,
         }
     }

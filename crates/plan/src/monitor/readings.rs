@@ -80,6 +80,11 @@ impl Readings {
         time.timestamp_millis().saturating_sub(self.clock_offset.unwrap_or(0))
     }
 
+    /// Converts a time of readings to that of the operator, in milliseconds.
+    pub fn operator_time(&self, time: i64) -> i64 {
+        time.saturating_add(self.clock_offset.unwrap_or(0))
+    }
+
     /// Returns the readings of all resources.
     pub fn all(&self) -> impl DoubleEndedIterator<Item = &Reading> {
         self.all.iter().map(|reading| &**reading)

@@ -1,4 +1,4 @@
-//! Containers that wait for a processor. They can explain a failure, but change no verdict.
+//! Containers that wait for a processor, as the report marks them. The engine decides whether a busy node changes the verdict.
 
 use chrono::{DateTime, TimeDelta};
 
@@ -11,10 +11,15 @@ const MIN_THROTTLED: f64 = 0.25;
 /// Share of the time for which its threads must wait otherwise. They must also wait longer than they run.
 const MIN_WAITED: f64 = 0.5;
 
+/// Returns whether the CPU limit of a container has slowed it down.
+pub fn is_throttled(sample: &CpuSample) -> bool {
+    sample.throttled >= MIN_THROTTLED * sample.seconds
+}
+
 /// Returns the starvation that a sample shows.
 pub fn find(pod: &str, sample: &CpuSample) -> Option<Starvation> {
     let CpuSample { from, until, seconds, used, waited, throttled, .. } = *sample;
-    let is_throttled = throttled >= MIN_THROTTLED * seconds;
+    let is_throttled = is_throttled(sample);
     if !is_throttled && (waited < MIN_WAITED * seconds || waited < used) {
         return None;
     }

@@ -60,8 +60,9 @@ pub fn is_outage(reason: &Reason) -> bool {
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [Reason; 7] = [
+const INTERRUPTED: [Reason; 8] = [
     Reason::Inconclusive,
+    Reason::BusyNode,
     Reason::NoEffect,
     Reason::Aborted,
     Reason::Deleted,

@@ -25,6 +25,7 @@ pub(super) const NOTIFICATION_FIELDS: (&str, &[&str]) = (
         "message",
         "log",
         "command",
+        "findings",
         "omitted",
         "text",
         "escapedText",

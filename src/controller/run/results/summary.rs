@@ -70,6 +70,7 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         environment: comparable_environment(task_ctx).await,
         ..partial
     };
+    record.findings = soak_findings::find(&record, &[]);
     if let Some(owner) = history::Owner::of(&task_ctx.run) {
         record.schedule = Some(owner.name.to_owned());
         record.images = evidence::images(task_ctx).await;

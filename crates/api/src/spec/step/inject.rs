@@ -30,6 +30,8 @@ impl InjectStep {
     pub const UNREADY_TARGETS: &str = "unreadyTargets";
     /// Name of the output that says what was still wrong with a load that has not recovered.
     pub const LOAD_SYMPTOM: &str = "loadSymptom";
+    /// Output that is true if other programs starved the pods while a load didn't recover.
+    pub const BUSY_NODE: &str = "busyNode";
     /// Name of the output with the names of the target pods, separated by commas. It is missing if they are many.
     pub const TARGET_PODS: &str = "targetPods";
     /// Name of the output with the number of clients of a `clients` fault.

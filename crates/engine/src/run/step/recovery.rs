@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{StepInput, set_message, stop};
-use crate::{Context, faults, loads::health};
+use crate::{
+    Context, faults,
+    loads::health::{self, Symptom},
+};
 use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
@@ -120,6 +123,7 @@ pub(super) fn complete(
             let message =
                 sentence::not_recovered(recovery, &fault, &result.outputs, period.until - period.from, &symptom);
             result.outputs.insert(InjectStep::LOAD_SYMPTOM.into(), OutputValue::Text(symptom));
+            result.outputs.extend(step.outputs.remove_entry(InjectStep::BUSY_NODE));
             result.failure = Some(Failure { reason: Reason::NotRecovered, message, ..Failure::default() });
         }
     }
@@ -167,7 +171,12 @@ fn judge(
         None => {}
     }
     if health.judged_until >= until + window {
-        return Judgment::NotRecovered(sentence::symptom(health::find_symptom(health)));
+        let symptom = health::find_symptom(health);
+        let delay = if let Some(Symptom::Slow { p95, .. }) = symptom { p95 } else { f64::INFINITY };
+        if context.overloads.explain(None, [from, until].into(), delay) {
+            step.outputs.insert(InjectStep::BUSY_NODE.into(), OutputValue::Bool(true));
+        }
+        return Judgment::NotRecovered(sentence::symptom(symptom));
     }
     let silent_at = context.resumed_at().map_or(period.until, |at| at.max(period.until)) + TICK_DELAY;
     if context.has_reached(silent_at) { Judgment::Silent } else { Judgment::Waiting }

@@ -446,7 +446,8 @@ fn verdict_says_how_fault_fell_short() {
             _ => returning(json!({"injectedAt": "2027-01-15T08:00:00Z"})),
         });
         assert_eq!(status.phase, verdict);
-        assert!(status.message.contains("/slow in 1 of 3 cycles: it ended early"), "{}", status.message);
+        let expected = "the fault slow did less than planned in 1 of 3 cycles: it ended early";
+        assert!(status.message.contains(expected), "{}", status.message);
     }
 }
 

@@ -7,6 +7,7 @@
 //!
 //! This folder may use `soak-analysis`, and the samples of monitors and loads.
 
+mod bad_seconds;
 pub mod baseline;
 mod collect;
 mod comparison;
@@ -106,6 +107,7 @@ pub(crate) fn add_recent(
     context: &mut Context<'_>,
 ) {
     timed::add_recent(plan, counted, status, context);
+    bad_seconds::add_recent(plan, counted, status, context);
     for (counted, at) in counted.iter().filter_map(|it| Some((it, it.until?))) {
         add_load(plan, counted.load, &counted.results, at, status);
     }
@@ -188,7 +190,7 @@ pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Conte
             return release.qualify(comparison::evaluate(check, comparison, status, measure));
         }
         let result = release::expiry::excuse(plan, check, status, measure(check));
-        disturbance::excuse(check, result, status.signals())
+        bad_seconds::excuse(disturbance::excuse(check, result, status.signals()), &state, &context.overloads)
     });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
     let leaks = leaks::evaluate(plan, status, context.observations, context.now);

@@ -21,7 +21,7 @@ use soak_analysis::{
 };
 use soak_api::{
     RunState,
-    checkpoint::{ChecksState, FailedRequests, PhaseStatus, TimedSamples},
+    checkpoint::{ChecksState, Episode, FailedRequests, PhaseStatus, TimedSamples},
     spec::criteria::Statistic,
 };
 use soak_plan::{
@@ -122,6 +122,18 @@ pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunS
         };
         add(check, &moments.unwrap_or_default(), state);
     }
+}
+
+/// Returns whether a tick belongs to the time of a check.
+pub(super) fn selects_tick(
+    check: &CheckPlan,
+    tick: &Tick,
+    request: Option<&str>,
+    figure: LoadFigure,
+    all: &[Episode],
+) -> bool {
+    let moment = Moment::from_tick(tick, request, figure, &[]);
+    check.time.filters.iter().all(|filter| episodes::selects(filter, all, &moment))
 }
 
 fn read_load(

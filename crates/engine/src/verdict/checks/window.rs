@@ -52,9 +52,12 @@ pub(super) fn measure(check: &CheckPlan, samples: &TimedSamples, range: Range) -
         format!("; {time} it is {value}, but with only {samples} of {} required samples", check.min_samples)
     });
     let time = to_range(window.time.into());
+    // The filters of a check can leave out a time in the middle.
+    let has_break = time.until - time.from > length.as_chrono() * 3 / 2;
+    let note = if has_break { "without the time that doesn't count, " } else { "" };
     Some(Measured {
         verdict: Some(if suspect.is_some() { Verdict::Inconclusive } else { verdict(&window) }),
-        subject: format!(" in the worst {length}, {},", format::time_range(time)),
+        subject: format!(" in the worst {length}, {note}{},", format::time_range(time)),
         remark: remark.unwrap_or_default(),
         samples: Some(window.samples),
         window: Some(time),

@@ -15,6 +15,8 @@ use soak_api::checkpoint::CpuSample;
 
 /// Shortest measured time of a sample, in seconds. The kernel reports hundredths.
 const MIN_SECONDS: f64 = 0.5;
+/// Unit of the times in `/proc/stat`.
+const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Counters at one time. They rise, except that those of a process end with it.
 struct Counters {
@@ -22,6 +24,7 @@ struct Counters {
     used: f64,
     throttled: f64,
     packets: Packets,
+    node: Option<NodeTime>,
     /// Seconds for which each thread has waited.
     waited: BTreeMap<PathBuf, f64>,
 }
@@ -39,8 +42,29 @@ impl Counters {
             used: processes.iter().filter_map(Process::cpu_time).map(|time| time.as_secs_f64()).sum(),
             throttled: processes.first().and_then(throttled_seconds).unwrap_or(0.0),
             packets: Packets::read(),
+            node: fs::read_to_string("/proc/stat").ok().as_deref().and_then(NodeTime::parse),
             waited: waited.collect(),
         }
+    }
+}
+
+/// Seconds of all processors of the node.
+#[derive(Clone, Copy)]
+struct NodeTime {
+    used: f64,
+    idle: f64,
+}
+
+impl NodeTime {
+    /// Parses `/proc/stat`. Time that the hypervisor has given to other machines counts as used.
+    fn parse(stat: &str) -> Option<Self> {
+        let fields = stat.lines().next()?.strip_prefix("cpu ")?.split_whitespace();
+        let ticks: Vec<f64> = fields.map(|field| field.parse().ok()).collect::<Option<_>>()?;
+        let [user, nice, system, idle, io_wait, interrupts, soft_interrupts, stolen, ..] = ticks[..] else {
+            return None;
+        };
+        let busy = user + nice + system + interrupts + soft_interrupts + stolen;
+        Some(Self { used: busy / TICKS_PER_SECOND, idle: (idle + io_wait) / TICKS_PER_SECOND })
     }
 }
 
@@ -70,6 +94,10 @@ impl Meter {
             self.sum.used += (now.used - last.used).max(0.0);
             self.sum.waited += waited.sum::<f64>().max(0.0);
             self.sum.throttled += (now.throttled - last.throttled).max(0.0);
+            if let Some((now, last)) = now.node.zip(last.node) {
+                self.sum.node_used += (now.used - last.used).max(0.0);
+                self.sum.node_idle += (now.idle - last.idle).max(0.0);
+            }
             let packets = now.packets.since(last.packets);
             self.sum.packets += packets.with_work();
             self.sum.failed_connects += packets.failed_connects;

@@ -32,10 +32,7 @@ use crate::{
     access::{self, Kinds},
     cluster::{Cluster, ClusterError, list},
     error::CliError,
-    output::{
-        advice,
-        print::{print_data, print_styled},
-    },
+    output::print::{print_data, print_styled},
 };
 use soak_api::{
     ConditionStatus, Reason, SoakRun, SoakRunSpec, SoakSchedule,
@@ -95,7 +92,10 @@ impl Finding {
 
     /// Returns a problem with the documented fix for its reason.
     fn with_reason(subject: &str, reason: &Reason, message: &str) -> Self {
-        Self { fix: advice::fix(reason), ..Self::new(State::Problem, format!("{subject}: {reason}: {message}")) }
+        Self {
+            fix: soak_findings::describe_fix(reason),
+            ..Self::new(State::Problem, format!("{subject}: {reason}: {message}"))
+        }
     }
 }
 
@@ -395,7 +395,7 @@ mod tests {
     #[test]
     fn all_start_failures_have_fix() {
         for reason in START_FAILURES {
-            assert!(advice::fix(&reason).is_some(), "{reason}");
+            assert!(soak_findings::describe_fix(&reason).is_some(), "{reason}");
         }
     }
 

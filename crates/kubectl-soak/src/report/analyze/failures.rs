@@ -12,9 +12,8 @@ use crate::report::{
 use soak_analysis::{Association, Failures, associations};
 use soak_api::{
     Reason,
-    checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState, TimeRange},
+    checkpoint::{Cause, Outcome, PreviousAttempt, SectionKind, StepState},
     records::{ArtifactRecord, CycleRecord, StepRecord},
-    spec::step::InjectStep,
     text,
 };
 
@@ -121,32 +120,12 @@ fn key(it: &FailureGroup) -> (SectionKind, [String; 4], Option<String>) {
     )
 }
 
-/// Returns the times of the alert and of the step that have failed a section.
-pub(crate) fn failure_periods(section: &CycleRecord) -> Vec<TimeRange> {
-    let cause = section.failure.as_ref().map(|failure| &failure.cause);
-    let alerts = section.alerts.iter().filter(|it| cause.is_some_and(|cause| cause.is_alert(&it.monitor, &it.alert)));
-    let step = section.cause().and_then(|(_, step)| step.started_at.zip(step.finished_at));
-    let times = alerts.map(|alert| (alert.since, alert.fired_at)).chain(step);
-    times.map(|(from, until)| TimeRange { from, until }).collect()
-}
-
 /// Returns the failed sections that have a failure of a group, oldest first.
 pub(crate) fn sections_of<'a>(run: &'a RunRecords, group: &FailureGroup) -> Vec<&'a CycleRecord> {
     let wanted = key(group);
     let has_failure =
         |record: &&CycleRecord| describe_failures(record).any(|it| it.step == group.step && key(&it) == wanted);
     run.sections().filter(|record| record.outcome == Outcome::Failed).filter(has_failure).collect()
-}
-
-/// Returns the steps of a group after whose faults a load has not recovered, oldest first.
-pub(crate) fn unrecovered_steps<'a>(group: &FailureGroup, sections: &[&'a CycleRecord]) -> Vec<&'a StepRecord> {
-    let phases = sections.iter().flat_map(|section| &section.phases).filter(|phase| phase.name == group.phase);
-    phases.flat_map(|phase| &phase.steps).filter(|step| step.name == group.step && has_not_recovered(step)).collect()
-}
-
-/// Returns whether a load has not recovered from the fault of a step.
-pub(crate) fn has_not_recovered(step: &StepRecord) -> bool {
-    step.reason == Reason::NotRecovered && step.outputs.contains_key(InjectStep::LOAD_SYMPTOM)
 }
 
 /// Returns the failure that ended a section, and those of its other steps.

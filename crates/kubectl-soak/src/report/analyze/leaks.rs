@@ -1,7 +1,5 @@
 //! Data that belongs to the check of a `podLeaks` monitor.
 
-use chrono::{DateTime, Utc};
-
 use crate::report::{document::Report, records::RunRecords};
 use soak_api::{
     checkpoint::{CheckResult, ResidueEvidence, Resource},
@@ -10,8 +8,6 @@ use soak_api::{
 
 /// Maximum number of residues of a check. Only forged records have more.
 const MAX_RESIDUES: usize = 16;
-/// Share of its rise that a resource has reached at the start of its leak. Warm-ups cause earlier ones.
-const ONSET: f32 = 0.25;
 
 /// Returns the residues of a check.
 pub(crate) fn residues(check: &CheckResult) -> impl Iterator<Item = &ResidueEvidence> {
@@ -32,18 +28,6 @@ pub(crate) fn find_profile<'a>(
 ) -> Option<&'a ProfileRecord> {
     let inspection = run.monitor_of(check.evidence.metric_name())?.inspections.iter().find(|it| it.pod == pod)?;
     inspection.profiles.iter().find(|profile| profile.resource == *resource)
-}
-
-/// Returns the time at which the leak of a check has begun.
-pub(crate) fn began_at(run: &RunRecords, check: &CheckResult) -> Option<DateTime<Utc>> {
-    if let Some(residue) = leading_residue(check) {
-        return Some(residue.since);
-    }
-    let resource = check.evidence.leak.as_ref()?.resource.as_ref()?;
-    let buckets = &find_profile(run, check, check.evidence.subject.as_ref()?, resource)?.series.buckets;
-    let lowest = buckets.iter().map(|bucket| bucket.min).reduce(f32::min)?;
-    let onset = lowest + ONSET * (buckets.last()?.min - lowest);
-    DateTime::from_timestamp_millis(buckets.iter().rfind(|bucket| bucket.min <= onset)?.start)
 }
 
 /// Describes what a fault has left, or returns `None` if no check has judged that. `step` has the form `PHASE/STEP`.

@@ -98,7 +98,7 @@ pub fn partial_summary(run: &RunRecords, status: &RunState) -> SummaryRecord {
     SummaryRecord { success_rate, environment: records::environment(run), ..summary }
 }
 
-fn verdict(run: &RunRecords) -> Verdict {
+pub(super) fn verdict(run: &RunRecords) -> Verdict {
     run.summary.as_ref().map_or_else(
         || Verdict {
             phase: RunPhase::Running,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use soak_api::{
     MetricName,
     checkpoint::{Cause, CheckResult, CycleCounts, Outcome, RunPhase, SectionKind},
+    findings::Finding,
     records::{
         AlertRecord, Environment, FaultCounts, LoadRecord, Provenance, Recurrence, RunRef, SuccessRate, Verdict,
     },
@@ -371,6 +372,9 @@ pub struct Report {
     /// Cause of the verdict with its counts, in one sentence.
     #[serde(default)]
     pub cause: String,
+    /// Findings and then gaps, the most important one first.
+    #[serde(default)]
+    pub findings: Vec<Finding>,
     /// Comparison with the earlier runs of the schedule. Only set for a failed run of a schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recurrence: Option<Recurrence>,

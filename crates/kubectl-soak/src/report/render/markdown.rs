@@ -9,15 +9,19 @@ use super::{
 use crate::report::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     records::RunRecords,
-    sentences::{comparison, drifts, findings::findings, format, verdict},
+    sentences::{comparison, drifts, format, notes::notes, verdict},
 };
 use soak_api::{
     checkpoint::{CheckStatus, RunPhase},
+    findings::Finding,
     records::describe_untested,
 };
+use soak_findings::words::sentence;
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
+/// Maximum number of findings, and of gaps.
+const MAX_FINDINGS: usize = 5;
 /// The table of a release has room for all its operations.
 const MAX_OPERATIONS: usize = 40;
 
@@ -51,8 +55,10 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
     if let Some(line) = describe_untested(&report.not_tested) {
         add_line(&mut out, format_args!("{}.\n", escape(&line)));
     }
-    for finding in findings(report, run) {
-        add_line(&mut out, format_args!("- {}", escape(&finding)));
+    add_findings(&mut out, "Findings", report.findings.iter().filter(|it| !it.kind.is_gap()));
+    add_findings(&mut out, "Gaps", report.findings.iter().filter(|it| it.kind.is_gap()));
+    for note in notes(report, run) {
+        add_line(&mut out, format_args!("- {}", escape(&note)));
     }
     add_checks(&mut out, report);
     add_table(&mut out, "operation", &table::operation_table(report), MAX_OPERATIONS);
@@ -81,6 +87,23 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
 fn add_line(out: &mut String, text: std::fmt::Arguments<'_>) {
     // Writing to a string can't fail.
     let _ = writeln!(out, "{text}");
+}
+
+fn add_findings<'a>(out: &mut String, title: &str, all: impl Iterator<Item = &'a Finding>) {
+    let all: Vec<&Finding> = all.collect();
+    if all.is_empty() {
+        return;
+    }
+    add_line(out, format_args!("### {title}\n"));
+    for Finding { id, message, details, fix, skip, .. } in all.iter().take(MAX_FINDINGS) {
+        add_line(out, format_args!("1. {} `{}`", escape(&sentence(message)), escape_code(id)));
+        let advice = [format!("Fix: {fix}")].into_iter().chain(skip.iter().map(|skip| format!("Skip: {skip}")));
+        for line in details.iter().take(2).map(|detail| sentence(detail)).chain(advice) {
+            add_line(out, format_args!("   - {}", escape(&line)));
+        }
+    }
+    add_hidden_rows(out, all.len(), MAX_FINDINGS);
+    add_line(out, format_args!(""));
 }
 
 fn add_checks(out: &mut String, report: &Report) {

@@ -3,6 +3,7 @@
 use super::format::{NONE, duration, interval, signed, signed_percent, value};
 use crate::report::document::{DriftDirection, DriftReport, Estimate, MetricReport, UsageReport};
 use soak_api::format::bytes;
+use soak_findings::words::{describe_usage, time_to_limit};
 
 /// Returns the end of a sentence with the part of the run in which a drift was measured. It is empty for the whole run.
 fn period(drift: &DriftReport) -> String {
@@ -22,17 +23,6 @@ pub fn growth(usage: &UsageReport) -> Option<String> {
         period(&drift),
         end.unwrap_or_default()
     ))
-}
-
-/// Returns the start of a sentence about the growing memory or disk usage of a pod.
-pub(crate) fn describe_usage(pod: &str, resource: &str, per_hour: &str) -> String {
-    let name = if resource == "memory" { "Memory" } else { "Disk usage" };
-    format!("{name} of pod {pod} grows by {per_hour} per hour")
-}
-
-/// Describes when growing memory reaches its limit.
-pub(crate) fn time_to_limit(limit: f64, hours: f64) -> String {
-    format!("reaches its limit of {} in {}", bytes(limit), soak_api::format::forecast(hours))
 }
 
 /// Describes a drift: `rises by 3 s per hour (1 s to 5 s), +9 % over the run`. Returns `None` if no drift was detected.

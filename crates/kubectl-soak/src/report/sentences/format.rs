@@ -3,6 +3,7 @@
 use crate::report::document::Estimate;
 
 pub use soak_api::format::{duration, number, value};
+pub(crate) use soak_findings::words::{count, counted};
 
 /// Cell without a value.
 pub(crate) const NONE: &str = "–";
@@ -34,17 +35,6 @@ pub fn interval(estimate: &Estimate, unit: &str) -> String {
 
 pub fn p_value(p: f64) -> String {
     if p < 0.001 { "< 0.001".to_owned() } else { format!("{p:.3}") }
-}
-
-/// Formats a count, with spaces between groups of digits.
-#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
-pub(crate) fn count(count: impl TryInto<u64>) -> String {
-    number(count.try_into().unwrap_or(u64::MAX) as f64)
-}
-
-/// Formats a count with a noun whose plural ends in `s`.
-pub(crate) fn counted(number: u64, noun: &str) -> String {
-    format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
 pub(crate) fn latency(seconds: Option<f64>) -> String {

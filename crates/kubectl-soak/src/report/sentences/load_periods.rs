@@ -1,15 +1,16 @@
 //! Sentences about bad periods and decays in the timeline of a load.
 
-use super::{cause, collections, drifts, format};
+use super::{drifts, format};
 use crate::report::{
     analyze::fault_periods::find_fault,
     document::{BadPeriod, Decay, LoadReport, Report},
     records::RunRecords,
 };
 use soak_api::{MetricName, RequestFigure, checkpoint::Outcome, spec::criteria::Statistic};
+use soak_findings::{circumstances, words};
 
 /// Returns the sentences about bad periods and decays. A check that looks at the same thing has its own.
-pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
+pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
     let mut found = Vec::new();
     for LoadReport { results, slow_period, failing_period, decay, .. } in &report.loads {
         let name = &results.name;
@@ -22,8 +23,9 @@ pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
         if let Some(period) = slow_period.filter(|_| !has_failed_window(latency)) {
             let subject = format!("The {} of the load {name}", label(period.statistic));
             let description = describe_period(&subject, &period, "s", find_fault(run, period.time));
-            let collection = collections::explain(run.sections(), &[period.time], period.worst / 2.0);
-            found.push(cause::with_clause(&description, collection));
+            let collection =
+                circumstances::collection(&run.sections().collect::<Vec<_>>(), &[period.time], period.worst / 2.0);
+            found.push(collection.map(|clause| words::extend(&description, &clause)).unwrap_or(description));
         }
         // The faults have their own counts of failed requests.
         if let Some(period) = failing_period.filter(|it| {

@@ -2,21 +2,10 @@
 
 use super::format::{self, share};
 use crate::report::document::{FaultReport, LoadReport, Report};
-use soak_analysis::load::MAX_NAMES;
 use soak_api::{MetricName, RequestFigure, spec::criteria::Statistic};
 
-/// Returns the clause about the requests that the application has always rejected, so that they have tested little.
-pub(crate) fn describe_rejected(report: &Report) -> Option<String> {
-    let all = report.loads.iter().flat_map(|load| &load.results.by_name);
-    let rejected = all.filter(|(_, it)| {
-        it.client_errors > 0 && it.client_errors >= it.figures.requests.saturating_sub(it.figures.failures)
-    });
-    let names: Vec<&str> = rejected.map(|(name, _)| name.as_str()).take(MAX_NAMES).collect();
-    (!names.is_empty()).then(|| format!("these requests only ever got a 4xx: {}", names.join(", ")))
-}
-
 /// Returns sentences about the load that was not sent, and about the faults that users have felt.
-pub(crate) fn findings(report: &Report) -> Vec<String> {
+pub(crate) fn notes(report: &Report) -> Vec<String> {
     let mut found = Vec::new();
     for LoadReport { results, faults, .. } in &report.loads {
         let name = &results.name;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{RunRecords, SampleOptions, create_report, file, render_files, run, usage_monitor};
-use crate::report::{DriftDirection, sentences::cause::entry_sentence};
+use crate::report::{DriftDirection, sentences::entry_sentence};
 use soak_api::{
     checkpoint::{Cause, Outcome, RunPhase},
     records::{HistoryEntry, MetricSummary, SeriesRecord},
@@ -132,7 +132,8 @@ fn fault_is_named_before_phase_and_its_end_is_no_recovery() {
     let load = json!({"name": "shop", "total": {"requests": 100, "failures": 50}, "failuresByPhase": {"switch": 50}, "faults": [impact]});
     let mut load: soak_api::records::LoadRecord = serde_json::from_value(load).unwrap();
     load.faults[0].phase.clone_from(&create_report(&records, None).faults[0].counts.phase);
-    records.cycles[0].loads = vec![load.clone()];
+    // Each third cycle has the fault.
+    records.cycles[2].loads = vec![load.clone()];
     records.summary.as_mut().unwrap().loads = vec![load];
     let report = create_report(&records, None);
     assert!(report.cause.ends_with(", all during the fault pause-primary."), "{}", report.cause);
@@ -150,7 +151,7 @@ fn long_forced_collection_is_named_next_to_failed_check() {
         let collections = vec![soak_api::records::Collection { pod: "shop-0".into(), at, milliseconds }];
         records.cycles[0].monitors = vec![soak_api::records::MonitorRecord { collections, ..Default::default() }];
         let report = create_report(&records, None);
-        assert_eq!(report.cause.contains("a forced collection took"), is_named, "{}", report.cause);
+        assert_eq!(report.findings[0].details.concat().contains("a forced collection took"), is_named);
         assert_eq!(report.verdict.phase, RunPhase::Failed);
     }
 }
@@ -176,10 +177,11 @@ fn starved_container_is_named_only_at_time_of_failure() {
         records.cycles[0].monitors = vec![soak_api::records::MonitorRecord { starvations, ..Default::default() }];
         let report = create_report(&records, None);
         assert_eq!(
-            report.cause.contains("80 % of its busy time, because its node was overloaded"),
+            report.findings[0]
+                .details
+                .concat()
+                .contains("80 % of its busy time, because its node had no free processor"),
             is_named,
-            "{}",
-            report.cause
         );
         assert_eq!(report.verdict.phase, RunPhase::Failed);
     }

@@ -22,13 +22,8 @@ pub(super) fn not_recovered(
         Some(OutputValue::Integer(count)) => format!(", and {count} pods are not ready"),
         _ => String::new(),
     };
-    let fix = if recovery.trouble.lasts_until_recovery() {
-        "; set a socket timeout, keepalive or TCP_USER_TIMEOUT"
-    } else {
-        ""
-    };
     let (load, waited) = (&recovery.load, waited.num_seconds());
-    format!("load {load} doesn't recover from {fault}: after {waited} s, {symptom}{pods}{fix}")
+    format!("load {load} doesn't recover from {fault}: after {waited} s, {symptom}{pods}")
 }
 
 /// Says what is still wrong with a load.

@@ -231,7 +231,7 @@ fn conclude_clean(
     findings: &[Finding<'_>],
     unproven: &[ResidueEvidence],
 ) -> (Outcome, String, Evidence) {
-    let evidence = Evidence {
+    let mut evidence = Evidence {
         metric: MetricName::monitor(measured.name).to_string(),
         samples: findings.iter().map(samples).max().unwrap_or(0),
         ..Evidence::default()
@@ -248,7 +248,9 @@ fn conclude_clean(
         );
         return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
     }
-    let success = describe_success(&measured.inspections, findings, measured.skipped_pods());
+    let longest = measured.inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
+    let mut gaps = describe_unjudged(&measured.inspections, measured.skipped_pods());
+    let success = [&[describe_success(findings, longest)], &gaps[..]].concat().join("; ");
     let judged = measured.residues.judged.len();
     let (outcome, message) = match (&measured.fields.residues, unproven.first()) {
         (Some(_), _) if judged == 0 => (
@@ -261,12 +263,17 @@ fn conclude_clean(
         (Some(_), None) => {
             let faults = if judged == 1 { "1 fault leaves".into() } else { format!("{judged} faults leave") };
             match residues::describe_growing_class(measured.residues, measured.fields) {
-                Some(growth) => (Outcome::Succeeded, format!("{success}; {growth}; {faults} nothing else behind")),
+                Some(growth) => {
+                    let message = format!("{success}; {growth}; {faults} nothing else behind");
+                    gaps.push(growth);
+                    (Outcome::Succeeded, message)
+                }
                 None => (Outcome::Succeeded, format!("{success}; {faults} nothing behind")),
             }
         }
         (None, None) => (Outcome::Succeeded, success),
     };
+    evidence.leak = Some(Box::new(LeakEvidence { clean_hours: Some(longest), gaps, ..LeakEvidence::default() }));
     (outcome, message, evidence)
 }
 
@@ -319,22 +326,23 @@ fn samples(finding: &Finding<'_>) -> u64 {
     finding.series.total.series.total().map_or(0, |total| total.count.into())
 }
 
-/// Says which resources were judged for how long, and what was left out.
-fn describe_success(inspections: &[&Inspection], findings: &[Finding<'_>], skipped: usize) -> String {
+/// Says which resources were judged for how long.
+fn describe_success(findings: &[Finding<'_>], hours: f64) -> String {
     let clean = findings.iter().filter(|it| it.judgment == Judgment::Clean);
     let resources: BTreeSet<&Resource> = clean.map(|it| &it.series.resource).collect();
     let names: Vec<String> = resources.into_iter().map(Resource::noun).collect();
-    let longest = inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
-    let mut parts = vec![format!("no leak of {} within {}", names.join(", "), format::forecast(longest))];
+    format!("no leak of {} within {}", names.join(", "), format::forecast(hours))
+}
+
+/// Returns clauses about the resources and pods that were left out.
+fn describe_unjudged(inspections: &[&Inspection], skipped: usize) -> Vec<String> {
     let gaps = inspections
         .iter()
         .flat_map(|inspection| &inspection.all_series)
         .filter_map(|it| Some((&it.resource, it.gap.as_ref()?)));
     let mut gaps: Vec<_> = gaps.collect::<BTreeMap<_, _>>().into_iter().collect();
     gaps.dedup_by_key(|(_, gap)| &gap.message);
-    parts.extend(
-        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", resource.noun(), gap.message)),
-    );
-    parts.extend((skipped > 0).then(|| format!("{skipped} more pods were not inspected")));
-    parts.join("; ")
+    let missing =
+        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", resource.noun(), gap.message));
+    missing.chain((skipped > 0).then(|| format!("{skipped} more pods were not inspected"))).collect()
 }

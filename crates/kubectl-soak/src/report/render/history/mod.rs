@@ -9,12 +9,13 @@ mod tests;
 
 use serde::Serialize;
 
-use crate::{output::table::format_table, report::sentences::cause};
+use crate::{output::table::format_table, report::sentences::entry_sentence};
 use soak_api::{
     checkpoint::{Cause, RunPhase},
     records::{FailureKind, HistoryEntry, InputChange, Recurrence},
     text,
 };
+use soak_findings::words;
 
 /// Maximum length of a sentence in a table of the terminal, in characters.
 const MAX_SENTENCE: usize = 100;
@@ -47,6 +48,8 @@ struct Document<'a> {
     schedule: &'a str,
     runs: &'a [HistoryEntry],
     failures: Vec<FailureGroup<'a>>,
+    /// Runs with each finding. `cause` is its ID.
+    findings: Vec<FailureGroup<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     recurrence: Option<Recurrence>,
 }
@@ -57,6 +60,7 @@ impl<'a> Nights<'a> {
             schedule: self.schedule,
             runs: self.entries,
             failures: self.failures(),
+            findings: self.findings(),
             recurrence: self.recurrence(),
         }
     }
@@ -68,20 +72,22 @@ impl<'a> Nights<'a> {
         };
         let row = |(index, entry): (usize, &HistoryEntry)| {
             let changes: Vec<String> = self.changes(index).iter().map(InputChange::describe).collect();
-            let cause = if entry.is_success() { String::new() } else { cause::entry_sentence(entry) };
+            let cause = if entry.is_success() { String::new() } else { entry_sentence(entry) };
             let [changes, cause] = [changes.join(", "), cause].map(|it| text::cut_chars(&it, MAX_SENTENCE));
             vec![name(entry), time(entry), verdict(entry).to_owned(), changes, cause]
         };
         let rows: Vec<_> = self.entries.iter().enumerate().map(row).collect();
         let mut parts = vec![format_table(&["RUN", "CREATED", "VERDICT", "CHANGED", "CAUSE"], &rows)];
         let group = |it: FailureGroup<'_>| vec![it.cause, it.runs.to_string(), name(it.first), name(it.last)];
-        let groups: Vec<_> = self.failures().into_iter().map(group).collect();
-        if !groups.is_empty() {
-            parts.push(format_table(&["FAILURE", "RUNS", "FIRST", "LAST"], &groups));
+        for (title, groups) in [("FAILURE", self.failures()), ("FINDING", self.findings())] {
+            let rows: Vec<_> = groups.into_iter().map(group).collect();
+            if !rows.is_empty() {
+                parts.push(format_table(&[title, "RUNS", "FIRST", "LAST"], &rows));
+            }
         }
         if let Some(recurrence) = self.recurrence() {
             let search = recurrence.search.as_ref().map(|it| format!("To find the first bad value: {it}\n"));
-            let sentence = cause::extend(&cause::entry_sentence(last), &recurrence.describe());
+            let sentence = words::extend(&entry_sentence(last), &recurrence.describe());
             parts.push(format!("{}: {sentence}\n{}", name(last), search.unwrap_or_default()));
         }
         parts.join("\n")
@@ -97,6 +103,20 @@ impl<'a> Nights<'a> {
     fn changes(self, index: usize) -> Vec<InputChange> {
         let previous = self.entries[..index].iter().rfind(|entry| entry.environment.is_some());
         previous.map(|previous| InputChange::between(previous, &self.entries[index])).unwrap_or_default()
+    }
+
+    /// Returns the runs with each finding, the latest first.
+    fn findings(self) -> Vec<FailureGroup<'a>> {
+        let mut groups: Vec<FailureGroup<'a>> = Vec::new();
+        for entry in self.entries.iter().rev() {
+            for finding in entry.defects() {
+                match groups.iter_mut().find(|group| group.cause == finding.id) {
+                    Some(group) => (group.runs, group.first) = (group.runs + 1, entry),
+                    None => groups.push(FailureGroup { cause: finding.id.clone(), runs: 1, first: entry, last: entry }),
+                }
+            }
+        }
+        groups
     }
 
     /// Returns the failures by their cause, the latest first.

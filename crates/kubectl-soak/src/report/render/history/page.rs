@@ -5,18 +5,19 @@ use minijinja::{Environment, Value, context};
 use super::{FailureGroup, Nights, name, time, verdict};
 use crate::report::{
     render::{ReportError, page},
-    sentences::{cause, format},
+    sentences::{entry_sentence, format},
 };
 use soak_api::{
     checkpoint::{CheckResult, Outcome, RunPhase},
     records::{HistoryEntry, InputChange},
 };
+use soak_findings::words;
 
 const STYLE: &str = concat!(include_str!("../page/report.css"), include_str!("history.css"));
 /// Number of runs below one date of the grid.
 const RUNS_PER_DATE: usize = 5;
 
-impl Nights<'_> {
+impl<'a> Nights<'a> {
     /// Renders the page. `links` has the URL of each run's report. The template escapes text, and `svg` escapes text in drawings.
     pub fn to_html(self, links: &[Option<String>]) -> Result<String, ReportError> {
         // Minijinja escapes HTML if the name of the template ends in `.html`.
@@ -30,16 +31,20 @@ impl Nights<'_> {
                 time => time(entry),
                 verdict => verdict(entry),
                 class => class(entry),
-                sentence => cause::entry_sentence(entry),
+                sentence => entry_sentence(entry),
                 changes => self.changes(index).iter().map(InputChange::describe).collect::<Vec<_>>(),
                 link => links.get(index).cloned().flatten(),
             }
         };
         let group = |FailureGroup { cause, runs, first, last }| context! { cause, runs, first => night(first), last => night(last) };
+        let finding = |it: FailureGroup<'a>| {
+            let own = it.last.defects().find(|finding| finding.id == it.cause);
+            context! { sentence => own.map(|finding| words::sentence(&finding.message)), ..group(it) }
+        };
         let date = |runs: &[HistoryEntry]| context! { span => runs.len(), label => self.label(&runs[0]) };
         let recurrence = self.recurrence().map(|it| {
             context! {
-                occurrence => cause::sentence(&it.describe_occurrence()),
+                occurrence => words::sentence(&it.describe_occurrence()),
                 last_success => it.last_success.map(|run| format!("{} of {}", run.name, run.created_at.format("%F"))),
                 changes => it.changes.iter().map(InputChange::describe).collect::<Vec<_>>(),
                 search => it.search,
@@ -55,6 +60,7 @@ impl Nights<'_> {
             dates => self.entries.chunks(RUNS_PER_DATE).map(date).collect::<Vec<_>>(),
             checks => self.check_rows(),
             failures => self.failures().into_iter().map(group).collect::<Vec<_>>(),
+            findings => self.findings().into_iter().map(finding).collect::<Vec<_>>(),
             figures => self.figures(),
             version => env!("CARGO_PKG_VERSION"),
         })?;

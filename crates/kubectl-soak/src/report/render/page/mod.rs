@@ -2,10 +2,10 @@
 //!
 //! This folder may use the data and the charts of a report. `vendor` has uPlot 1.6.32, unchanged from its package on npm.
 
+mod findings;
 mod functions;
 mod inspections;
 mod plots;
-mod problems;
 mod tables;
 mod timeline;
 
@@ -18,9 +18,12 @@ use crate::report::{
     analyze::series::series,
     document::Report,
     records::RunRecords,
-    sentences::{cause, findings::findings, format, verdict},
+    sentences::{format, notes::notes, verdict},
 };
 use soak_api::{checkpoint::RunPhase, records::CycleRecord};
+
+/// Maximum number of groups of failures on the page.
+const MAX_GROUPS: usize = 40;
 
 const STYLE: &str = concat!(include_str!("vendor/uPlot.min.css"), include_str!("report.css"));
 const SCRIPT: &str = concat!(
@@ -37,6 +40,7 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
     // Minijinja escapes HTML if the name of the template ends in `.html`.
     let mut environment = Environment::new();
     environment.add_template("report.html", include_str!("report.html.j2"))?;
+    environment.add_template("findings.html", include_str!("findings.html.j2"))?;
     environment.add_template("details.html", include_str!("details.html.j2"))?;
     environment.add_template("inspections.html", include_str!("inspections.html.j2"))?;
     environment.add_template("functions.html", include_str!("functions.html.j2"))?;
@@ -57,12 +61,13 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
         search => report.search(),
         when => format_period(report),
         significance => format::number(report.significance),
-        findings => findings(report, run),
+        notes => notes(report, run),
         timeline => timeline::to_json(report, run, &names)?.map(Value::from_safe_string),
-        problems => problems::describe(report, run, &plots, &names),
+        findings => findings::describe(report, run, &plots, &names),
+        gaps => report.findings.iter().filter(|it| it.kind.is_gap()).map(findings::words).collect::<Vec<_>>(),
         inspections => inspections::describe(report, run),
         functions => functions::describe(run),
-        hidden_failures => report.failures.len().saturating_sub(cause::MAX_GROUPS),
+        hidden_failures => report.failures.len().saturating_sub(MAX_GROUPS),
         plots => plots.remaining(),
         missing => usize::try_from(report.cycles.completed).unwrap_or(usize::MAX).saturating_sub(report.stored),
         version => env!("CARGO_PKG_VERSION"),

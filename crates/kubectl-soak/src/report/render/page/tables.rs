@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use minijinja::{Value, context, value::Serde};
 
+use super::MAX_GROUPS;
 use crate::report::{
     document::{ChangeVerdict, ComparisonReport, Estimate, FailureGroup, LoadReport, MetricReport, Report},
     records::RunRecords,
     render::{link, table},
     sentences::{
-        cause::MAX_GROUPS,
         comparison, drifts,
         format::{self, NONE},
         verdict,

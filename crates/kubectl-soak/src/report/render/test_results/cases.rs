@@ -3,10 +3,14 @@
 //! A phase, a section or a run can fail although all of its parts succeeded, for example because of a timeout or an alert. It then has its
 //! own test case, so that each failure is visible in a CI system.
 
-use crate::report::{document::Report, records::RunRecords};
+use crate::{
+    output,
+    report::{document::Report, records::RunRecords},
+};
 use soak_api::{
     Reason,
-    checkpoint::{CheckStatus, Failure, Outcome, RunPhase, SectionKind, StepState},
+    checkpoint::{Cause, CheckStatus, Failure, Outcome, RunPhase, SectionKind, StepState},
+    findings::Finding,
     records::{CycleRecord, StepRecord},
 };
 
@@ -18,6 +22,7 @@ pub(crate) struct TestSuite<'a> {
 }
 
 /// Step, or a failure that has no step.
+#[derive(Default)]
 pub(crate) struct TestCase<'a> {
     pub(crate) phase: Option<&'a str>,
     /// Name of the step, or `(phase)`, `(all)` or `(run)`.
@@ -27,9 +32,29 @@ pub(crate) struct TestCase<'a> {
     pub(crate) reason: &'a str,
     pub(crate) message: &'a str,
     pub(crate) step: Option<&'a StepRecord>,
+    /// Findings and gaps that this test case explains.
+    findings: Vec<Finding>,
 }
 
 impl TestCase<'_> {
+    /// Returns the findings and gaps with their advice, as the terminal shows them.
+    pub(crate) fn describe_findings(&self) -> Option<String> {
+        let text = output::findings::lines(&self.findings).join("\n");
+        (!text.is_empty()).then(|| text.trim_start().to_owned())
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.outcome.is_some_and(|outcome| outcome != Outcome::Succeeded)
+    }
+
+    fn shows(&self, source: &Cause) -> bool {
+        match source {
+            Cause::Check { check } => self.step.is_none() && self.phase == Some("checks") && self.name == check,
+            Cause::Step { phase, step } => self.has_failed() && self.phase == Some(phase) && self.name == step,
+            _ => false,
+        }
+    }
+
     /// Returns the name of the test case within its section.
     pub(crate) fn title(&self) -> String {
         self.phase.map_or_else(|| self.name.to_owned(), |phase| format!("{phase}/{}", self.name))
@@ -75,15 +100,35 @@ pub(crate) fn test_suites<'a>(report: &'a Report, run: &'a RunRecords) -> Vec<Te
             outcome: Some(outcome),
             reason: &verdict.reason,
             message: &verdict.message,
-            step: None,
+            ..TestCase::default()
         });
     }
     suites.extend((!cases.is_empty()).then_some(TestSuite { section: None, cases }));
+    add_findings(&mut suites, &report.findings);
     suites
 }
 
+/// Adds each finding to the test case of its check or step, or else to the first failed or the last one. Scripts count the test cases,
+/// so it gets no new one.
+fn add_findings(suites: &mut [TestSuite<'_>], findings: &[Finding]) {
+    let mut cases: Vec<&mut TestCase<'_>> = suites.iter_mut().flat_map(|suite| &mut suite.cases).collect();
+    let Some(last) = cases.len().checked_sub(1) else { return };
+    let fallback = cases.iter().position(|case| case.has_failed()).unwrap_or(last);
+    for finding in findings {
+        let index = cases.iter().position(|case| case.shows(&finding.source)).unwrap_or(fallback);
+        cases[index].findings.push(finding.clone());
+    }
+}
+
 fn check_case(CheckStatus { name, outcome, message }: &CheckStatus) -> TestCase<'_> {
-    TestCase { phase: Some("checks"), name, outcome: Some(*outcome), reason: outcome.as_str(), message, step: None }
+    TestCase {
+        phase: Some("checks"),
+        name,
+        outcome: Some(*outcome),
+        reason: outcome.as_str(),
+        message,
+        ..TestCase::default()
+    }
 }
 
 fn section_cases(section: &CycleRecord) -> Vec<TestCase<'_>> {
@@ -96,6 +141,7 @@ fn section_cases(section: &CycleRecord) -> Vec<TestCase<'_>> {
             reason: &step.reason,
             message: &step.message,
             step: Some(step),
+            findings: Vec::new(),
         });
         cases.extend(steps);
         if phase.outcome != Outcome::Succeeded && phase.steps.iter().all(|step| !has_failed(step)) {
@@ -124,5 +170,5 @@ fn failure_case<'a>(
     failure: Option<&'a Failure>,
 ) -> TestCase<'a> {
     let (reason, message) = failure.map_or(("", ""), |failure| (failure.reason.as_str(), failure.message.as_str()));
-    TestCase { phase, name, outcome: Some(outcome), reason, message, step: None }
+    TestCase { phase, name, outcome: Some(outcome), reason, message, ..TestCase::default() }
 }

@@ -101,6 +101,9 @@ fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'
         test["message"] =
             json!(without_colors(&format!("attempt {}: {}: {}", attempt.attempt, attempt.reason, attempt.message)));
     }
+    if let Some(findings) = case.describe_findings() {
+        test["trace"] = json!(findings);
+    }
     let Some(step) = case.step else { return test };
     if let Some(log) = step.log.as_ref().filter(|_| status == "failed" || status == "other") {
         test["stdout"] = json!(log.text.lines().map(without_colors).collect::<Vec<_>>());

@@ -41,7 +41,10 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
         Some(Outcome::Failed) => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Some(Outcome::Inconclusive) => TestCaseStatus::non_success(NonSuccessKind::Error),
     };
-    let has_failed = case.outcome.is_some_and(|outcome| outcome != Outcome::Succeeded);
+    let (has_failed, mut findings) = (case.has_failed(), case.describe_findings());
+    if has_failed && let Some(text) = findings.take() {
+        status.set_description(text);
+    }
     if has_failed || (case.outcome.is_none() && !case.message.is_empty()) {
         status.set_type(case.reason).set_message(case.message);
     }
@@ -63,6 +66,9 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
     }
     let mut rendered = JunitCase::new(case.title(), status);
     rendered.set_classname(class);
+    if let Some(text) = findings {
+        rendered.set_system_out(text);
+    }
     let Some(step) = case.step else { return rendered };
     if let Some(time) = step.seconds.and_then(duration) {
         rendered.set_time(time);

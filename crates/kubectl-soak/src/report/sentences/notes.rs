@@ -1,43 +1,43 @@
-//! Key findings of a report, one sentence each.
+//! Notes of a report, one sentence each. They say what stands out, but neither decide nor explain the verdict.
 
 use std::collections::BTreeMap;
 
 use super::{
-    cause,
     comparison::{self, has_changed},
-    drifts, format, load_periods, load_results, shortfalls, verdict,
+    drifts, format, load_periods, load_results, verdict,
 };
 use crate::report::{
-    analyze::leaks,
-    document::{BaselineReport, ChangeVerdict, MonitorReport, Report, has_succeeded},
+    document::{BaselineReport, ChangeVerdict, DriftDirection, MonitorReport, Report, has_succeeded},
     records::RunRecords,
 };
-use soak_api::{MetricName, checkpoint::OutputValue, spec::criteria::Statistic, status::injection::FaultFigures};
+use soak_api::{
+    MetricName,
+    checkpoint::OutputValue,
+    findings::FindingKind,
+    spec::{criteria::Statistic, monitor::MonitorKind},
+    status::injection::FaultFigures,
+};
+use soak_findings::words;
 
-/// Maximum number of findings of each kind.
-const MAX_FINDINGS: usize = 5;
+/// Maximum number of notes of each kind.
+const MAX_NOTES: usize = 5;
 
-/// Returns what the first sentence doesn't say: further problems, leaks, warnings, changes, other drifts and correlations.
-pub(crate) fn findings(report: &Report, run: &RunRecords) -> Vec<String> {
-    let problems = cause::problems(report, run).into_iter().map(|problem| problem.sentence);
-    let mut found: Vec<String> = problems.skip(cause::leads_with_problem(report).into()).take(MAX_FINDINGS).collect();
-    let unproven = report.checks.iter().flat_map(leaks::residues).filter(|residue| !residue.is_proven);
-    found.extend(unproven.map(|residue| cause::sentence(&residue.message)).take(MAX_FINDINGS));
+/// Returns rising resources, warnings, changes, other drifts and correlations.
+pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
+    let mut found = Vec::new();
     // The sentence of a failed check has its own figure for the growth.
-    let drifts = find_drifts(report).filter(|(metric, _)| !report.has_failed(*metric, Statistic::GrowthPerHour));
+    let drifts = find_drifts(report, run).filter(|(metric, _)| !report.has_failed(*metric, Statistic::GrowthPerHour));
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.is_of_monitor());
-    let sentences = |all: Vec<(_, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_FINDINGS);
-    found.extend(sentences(leaks).chain(verdict::missing_faults(report).take(MAX_FINDINGS)));
-    // The first sentence of a success has the first one.
-    let shortfalls = shortfalls::clauses(run).skip(has_succeeded(report).into());
-    found.extend(shortfalls.map(|clause| cause::sentence(&clause)).take(MAX_FINDINGS));
-    found.extend(
-        load_results::describe_rejected(report).filter(|_| !has_succeeded(report)).map(|it| cause::sentence(&it)),
-    );
-    found.extend(kills(run).take(MAX_FINDINGS));
-    found.extend(load_periods::findings(report, run).into_iter().take(MAX_FINDINGS));
-    found.extend(load_results::findings(report).into_iter().take(MAX_FINDINGS));
-    found.extend(report.monitors_without_samples.iter().take(MAX_FINDINGS).map(|name| {
+    let sentences = |all: Vec<(_, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_NOTES);
+    found.extend(sentences(leaks).chain(verdict::missing_faults(report).take(MAX_NOTES)));
+    found.extend(kills(run).take(MAX_NOTES));
+    found.extend(load_periods::notes(report, run).into_iter().take(MAX_NOTES));
+    found.extend(load_results::notes(report).into_iter().take(MAX_NOTES));
+    let has_gap = |name: &String| {
+        let id = words::id(FindingKind::NotTested, &format!("monitor/{name}"));
+        report.findings.iter().any(|gap| gap.id == id)
+    };
+    found.extend(report.monitors_without_samples.iter().filter(|name| !has_gap(name)).take(MAX_NOTES).map(|name| {
         format!("Warning: the monitor {name} had no sample. If you expected some, check its query or selector.")
     }));
     if report.cycles_with_outage > 0 {
@@ -80,13 +80,19 @@ fn kills(run: &RunRecords) -> impl Iterator<Item = String> {
 }
 
 /// Returns the metric and the sentence of each drift that no check has reported.
-fn find_drifts(report: &Report) -> impl Iterator<Item = (MetricName<'_>, String)> {
+fn find_drifts<'a>(report: &'a Report, run: &'a RunRecords) -> impl Iterator<Item = (MetricName<'a>, String)> {
     let usage = report.usage.iter().map(|it| (MetricName::resource(&it.monitor, &it.resource), drifts::growth(it)));
     let metrics = report.shown_metrics().map(|it| {
         let sentence = drifts::describe_drift(&it.drift, &it.unit).map(|drift| format!("{} {drift}", it.name));
         (MetricName::parse(&it.name), sentence)
     });
-    let monitors = report.monitors.iter().map(|MonitorReport { monitor, series, unit, drift }| {
+    // Restarts and matched lines are single events, and a monitor that falls loses no resource.
+    let is_news = |it: &&MonitorReport| {
+        let kind = run.monitor_of(MetricName::monitor(&it.monitor)).map(|monitor| monitor.kind);
+        let is_of_pods = matches!(kind, Some(MonitorKind::PodHealth | MonitorKind::PodLogs | MonitorKind::PodLeaks));
+        !is_of_pods || kind == Some(MonitorKind::PodLeaks) && it.drift.direction == DriftDirection::Rising
+    };
+    let monitors = report.monitors.iter().filter(is_news).map(|MonitorReport { monitor, series, unit, drift }| {
         let metric = MetricName::monitor(monitor);
         let series = if series.is_empty() { String::new() } else { format!(" ({series})") };
         (metric, drifts::describe_drift(drift, unit).map(|drift| format!("{metric}{series} {drift}")))
@@ -107,10 +113,7 @@ fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
     if baseline.metrics.iter().any(has_changed) || has_change_check {
         let rows =
             baseline.metrics.iter().filter(|row| !report.allows(MetricName::parse(&row.name), Statistic::Change));
-        return rows
-            .filter_map(|row| comparison::describe_change(row, &baseline.run.name))
-            .take(MAX_FINDINGS)
-            .collect();
+        return rows.filter_map(|row| comparison::describe_change(row, &baseline.run.name)).take(MAX_NOTES).collect();
     }
     let parts = [
         (ChangeVerdict::Same, "changed by less than 5 %"),
@@ -123,6 +126,6 @@ fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
     });
     let parts = Some(parts.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty());
     let parts = parts.map(|it| format!(": {it}")).unwrap_or_default();
-    let outliers = baseline.metrics.iter().filter_map(comparison::describe_outlier).take(MAX_FINDINGS);
+    let outliers = baseline.metrics.iter().filter_map(comparison::describe_outlier).take(MAX_NOTES);
     [format!("No metric is proven to differ from {}{parts}.", baseline.run.name)].into_iter().chain(outliers).collect()
 }

@@ -1,0 +1,121 @@
+//! Findings and gaps of a run, and the data from which `soak-findings` derives them.
+//!
+//! This folder may use the checkpoint.
+
+mod incidents;
+mod restart;
+
+use chrono::{DateTime, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::checkpoint::Cause;
+
+pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents};
+pub use restart::{ContainerEnd, Restart, RestartCause};
+
+/// Maximum number of findings and gaps in the status.
+pub const MAX_STATUS_FINDINGS: usize = 12;
+
+/// Kind of a finding or a gap. `docs/reference/findings.md` has a section for each.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
+pub enum FindingKind {
+    /// A load has not recovered from a fault.
+    NoRecovery,
+    /// A resource keeps growing.
+    Leak,
+    /// A fault leaves a resource behind each time.
+    Residue,
+    /// A container stays busy without requests.
+    Spin,
+    /// A container has ended by itself, or for an unknown reason.
+    Crash,
+    /// A container has reached its memory limit, or its runtime the limit of the heap.
+    OutOfMemory,
+    /// The kubelet has killed a container because a probe failed.
+    KilledByProbe,
+    /// A line of a log has matched a pattern.
+    LogMatch,
+    /// Too many requests have failed.
+    LostRequests,
+    /// A figure is worse than in another phase or in earlier runs.
+    Regression,
+    /// A release responds differently.
+    ChangedResponse,
+    /// Another check has failed.
+    CheckFailed,
+    /// Another alert has fired.
+    AlertFired,
+    /// A step or a phase has failed.
+    StepFailed,
+    /// Gap that prevents a success: other programs took the processors while the pods were slow.
+    BusyNode,
+    /// Gap that prevents a success: a required load, fault or monitor didn't work.
+    Incomplete,
+    /// Gap that prevents a success: a check or the cycles have too little data.
+    Undecided,
+    /// Gap: a resource has risen, but too rarely to prove a defect.
+    Unproven,
+    /// Gap: a part of the system wasn't tested.
+    NotTested,
+    /// Kind that only a newer release knows.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+impl FindingKind {
+    /// Returns whether the run couldn't test something. All other kinds say that the system is wrong.
+    pub const fn is_gap(self) -> bool {
+        self.prevents_success() || matches!(self, Self::Unproven | Self::NotTested)
+    }
+
+    /// Returns whether this is a gap that makes a run inconclusive.
+    pub const fn prevents_success(self) -> bool {
+        matches!(self, Self::BusyNode | Self::Incomplete | Self::Undecided)
+    }
+
+    /// Returns the name in statuses and metrics.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+}
+
+/// Something that is wrong with the system under test, or that the run set out to test and couldn't.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Finding {
+    /// Name that is the same in the next run, such as `no-recovery/dead-connections`.
+    pub id: String,
+    /// Kind of the finding or the gap.
+    pub kind: FindingKind,
+    /// One claim with its figures.
+    pub message: String,
+    /// Fault as `PHASE/STEP`, or else the phase, in which it first occurred.
+    pub during: Option<String>,
+    /// Time at which it first occurred.
+    pub first_at: Option<DateTime<Utc>>,
+    /// Consequences, and circumstances that can be an explanation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub details: Vec<String>,
+    /// Change to the system or the run that removes it.
+    pub fix: String,
+    /// Way to leave this test out.
+    pub skip: Option<String>,
+    /// Step, phase, alert, check or load that shows it.
+    pub source: Cause,
+}

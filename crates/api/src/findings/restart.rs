@@ -1,0 +1,158 @@
+//! Reason why a container has ended. Most reasons are only in events and logs, so this is the one place that reads their messages.
+
+use chrono::{DateTime, TimeDelta, Utc};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::records::EventRecord;
+
+/// Time within which a container ends after its probe has failed. It includes the hook and the grace period.
+const KILL_TIME: TimeDelta = TimeDelta::minutes(2);
+/// Exit codes of a program that a signal has ended, or that has handled it.
+const SIGNALED: [i32; 3] = [0, 137, 143];
+/// Words with which Node.js and the JVM report the limit of their heap.
+const HEAP_LIMITS: [&str; 3] = [
+    "JavaScript heap out of memory",
+    "OutOfMemoryError: Java heap space",
+    "OutOfMemoryError: GC overhead limit exceeded",
+];
+/// Words with which Go and Rust report a panic.
+const PANICS: [&str; 3] = ["panic: ", "fatal error: ", " panicked at "];
+
+/// Reason why a container has ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RestartCause {
+    /// The kubelet has killed it for its liveness probe.
+    LivenessProbe,
+    /// The kubelet has killed it for its startup probe.
+    StartupProbe,
+    /// The kernel has killed it at its memory limit.
+    MemoryLimit,
+    /// The runtime has reached the limit of the heap.
+    HeapLimit,
+    /// The program has panicked.
+    Panic,
+    /// The program has exited.
+    Exit,
+    /// The events of the pod can't be read.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// End of a container that its pod restarts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Restart {
+    /// Name of the pod. If the monitor has a `cluster`, it starts with the name of the cluster.
+    pub pod: String,
+    /// Time at which the container has ended.
+    pub at: DateTime<Utc>,
+    /// Time at which the operator has learned of it.
+    pub seen_at: DateTime<Utc>,
+    /// Reason of the end.
+    pub cause: RestartCause,
+    /// Exit code of the container.
+    pub exit_code: i32,
+    /// Whether other programs starved the pod while its probe failed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_node_busy: bool,
+}
+
+impl Restart {
+    /// Maximum number of restarts that a monitor keeps.
+    pub const MAX: usize = 16;
+}
+
+/// All that is known about the end of a container.
+#[derive(Clone, Copy, Debug)]
+pub struct ContainerEnd<'a> {
+    /// Time of the end.
+    pub at: DateTime<Utc>,
+    /// Whether the kubelet reports the reason `OOMKilled`.
+    pub is_oom_killed: bool,
+    /// Exit code of the container.
+    pub exit_code: i32,
+    /// Events of the pod. Unset if they can't be read.
+    pub events: Option<&'a [EventRecord]>,
+    /// End of the log of the container.
+    pub log: &'a str,
+}
+
+impl ContainerEnd<'_> {
+    /// Returns whether a signal can have ended the program.
+    pub fn is_signaled(&self) -> bool {
+        SIGNALED.contains(&self.exit_code)
+    }
+
+    /// Returns the reason of the end.
+    pub fn cause(&self) -> RestartCause {
+        let is_signaled = self.is_signaled();
+        let has_logged = |words: &[&str]| self.exit_code != 0 && words.iter().any(|it| self.log.contains(it));
+        if self.is_oom_killed {
+            return RestartCause::MemoryLimit;
+        }
+        if has_logged(&HEAP_LIMITS) {
+            return RestartCause::HeapLimit;
+        }
+        // The kubelet drops events if a pod has many. An earlier kill or a failed probe then explains a signal too.
+        let killed = self.events.into_iter().flatten().filter_map(|event| {
+            let (probe, is_kill) = read_probe(event)?;
+            let is_recent = self.at - event.at <= KILL_TIME;
+            (is_kill && is_recent || is_signaled && (is_kill || is_recent)).then_some((event.at, probe))
+        });
+        match killed.max_by_key(|(at, _)| *at) {
+            Some((_, probe)) if is_signaled || !has_logged(&PANICS) => probe,
+            _ if !is_signaled && has_logged(&PANICS) => RestartCause::Panic,
+            _ if self.events.is_some() => RestartCause::Exit,
+            _ => RestartCause::Unknown,
+        }
+    }
+}
+
+/// Returns the probe that an event is about, and whether the kubelet kills the container for it.
+fn read_probe(EventRecord { reason, message, .. }: &EventRecord) -> Option<(RestartCause, bool)> {
+    match reason.as_str() {
+        "Killing" if message.contains("failed liveness probe") => Some((RestartCause::LivenessProbe, true)),
+        "Killing" if message.contains("failed startup probe") => Some((RestartCause::StartupProbe, true)),
+        "Unhealthy" if message.starts_with("Liveness probe failed") => Some((RestartCause::LivenessProbe, false)),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use RestartCause::*;
+
+    #[test]
+    fn each_end_has_its_reason() {
+        let at = DateTime::UNIX_EPOCH + TimeDelta::days(1);
+        let event = |seconds_earlier, reason: &str, message: &str| {
+            let (reason, message) = (reason.into(), message.into());
+            vec![EventRecord { at: at - TimeDelta::seconds(seconds_earlier), reason, message, ..Default::default() }]
+        };
+        let kill = |seconds| Some(event(seconds, "Killing", "Container app failed liveness probe, will be restarted"));
+        let missed = |seconds| Some(event(seconds, "Unhealthy", "Liveness probe failed: timeout"));
+        let startup = Some(event(5, "Killing", "Container app failed startup probe, will be restarted"));
+        for (exit_code, events, log, expected) in [
+            (0, kill(10), "", LivenessProbe),
+            (1, kill(10), "", LivenessProbe),
+            (137, kill(900), "", LivenessProbe),
+            (137, missed(20), "", LivenessProbe),
+            (143, startup, "", StartupProbe),
+            (1, kill(900), "", Exit),
+            (1, missed(20), "", Exit),
+            (137, missed(900), "", Exit),
+            (2, kill(10), "panic: nil map", Panic),
+            (2, None, "panic: nil map", Panic),
+            (139, Some(Vec::new()), "FATAL ERROR: Reached heap limit - JavaScript heap out of memory", HeapLimit),
+            (1, Some(Vec::new()), "http: panic serving 10.0.0.1: nil map", Exit),
+            (137, None, "", Unknown),
+        ] {
+            let end = ContainerEnd { at, is_oom_killed: false, exit_code, events: events.as_deref(), log };
+            assert_eq!(end.cause(), expected, "{end:?}");
+            assert_eq!(ContainerEnd { is_oom_killed: true, ..end }.cause(), MemoryLimit);
+        }
+    }
+}

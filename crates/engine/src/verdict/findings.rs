@@ -1,0 +1,141 @@
+//! Keeps the findings in the status up to date. `soak-findings` derives them, from the same data as for a stored run.
+
+use std::collections::BTreeMap;
+
+use chrono::{DateTime, Utc};
+
+use super::checks::leaks;
+use crate::{Context, faults, monitor, signals};
+use soak_api::{
+    Reason, RunState,
+    checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState},
+    findings::{Finding, Incidents, MAX_STATUS_FINDINGS},
+    records::{AlertRecord, CycleRecord, Environment, LoadRecord, MonitorRecord, RunRef, SummaryRecord, Verdict},
+    spec::monitor::AlertPolicy,
+};
+use soak_plan::{Plan, run::Trouble};
+
+/// Returns the part of the record of a section that the status has.
+pub(crate) fn record(plan: &Plan, section: &SectionStatus, status: &RunState, now: DateTime<Utc>) -> CycleRecord {
+    let until = section.finished_at.unwrap_or(now);
+    let fired = status.alerts.iter().flat_map(|alerts| &alerts.items).filter(|alert| {
+        monitor::was_firing_during(alert, section.started_at, until)
+            && signals::find_for_alert(plan, status.signals(), alert, now).is_none()
+    });
+    let monitors = plan.monitors.iter().map(|it| MonitorRecord {
+        name: it.name.clone(),
+        kind: it.source.kind(),
+        restarts: monitor::restarts(status, &it.name, section),
+        ..MonitorRecord::default()
+    });
+    CycleRecord::from_status(&RunRef::default(), section, &BTreeMap::new(), &Environment::default())
+        .with_monitors(fired.filter_map(AlertRecord::of).collect(), monitors.collect())
+        .with_specs(|phase, step| {
+            plan.step(section.section, phase, step).map(|step| (step.action.kind().to_owned(), step.timeout))
+        })
+}
+
+/// Adds the failures and faults of a section.
+pub(crate) fn add_section(plan: &Plan, record: &CycleRecord, incidents: &mut Incidents) {
+    soak_findings::add_section(incidents, record);
+    for fault in incidents.faults.iter_mut().map(|result| &mut result.fault) {
+        if let Some(template) =
+            plan.step(record.section, &fault.phase, &fault.step).and_then(|it| it.action.injection())
+        {
+            fault.behavior = faults::behavior(Trouble::of(template));
+        }
+    }
+}
+
+/// Derives the findings again if the decision can have changed them.
+pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    let before = context.run.status.as_ref();
+    if before.is_some_and(|it| count_events(it) == count_events(status) && it.check_results() == status.check_results())
+    {
+        return;
+    }
+    let verdict = status.termination.as_ref().map_or_else(
+        || Verdict { phase: RunPhase::Running, ..Verdict::default() },
+        |termination| Verdict {
+            phase: super::final_phase(status),
+            reason: super::final_reason(status),
+            message: termination.message.clone(),
+            cause: termination.cause.clone(),
+        },
+    );
+    let mut findings = soak_findings::find(&summarize(plan, status, verdict, context), &[]);
+    findings.truncate(MAX_STATUS_FINDINGS);
+    status.findings = findings;
+}
+
+/// Returns numbers that change with each event that can change the findings.
+fn count_events(status: &RunState) -> impl PartialEq + use<> {
+    let section = status.current_section.as_ref();
+    let steps = section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
+    let sections = (status.setup_completed, status.cycles.completed, status.cleanup_completed);
+    let ends = (section.is_some_and(|it| it.outcome.is_some()), status.termination.as_ref().map(|it| it.at));
+    let fired = status.monitors().iter().map(|monitor| u64::from(monitor.fired)).sum::<u64>();
+    let restarts = status.monitors().iter().flat_map(|it| &it.restarts).map(|restart| restart.seen_at).max();
+    (sections, ends, steps.filter(|step| step.state == StepState::Failed).count(), fired, restarts)
+}
+
+/// Returns the findings and gaps of a run that is about to end with a verdict.
+pub(super) fn find(
+    plan: &Plan,
+    status: &RunState,
+    verdict: Verdict,
+    from_spec: &[Finding],
+    context: &Context<'_>,
+) -> Vec<Finding> {
+    let mut summary = summarize(plan, status, verdict, context);
+    summary.incidents.get_or_insert_default().from_spec = from_spec.to_vec();
+    soak_findings::find(&summary, &[])
+}
+
+/// Returns the parts of a summary that the findings need. They include the current section.
+fn summarize(plan: &Plan, status: &RunState, verdict: Verdict, context: &Context<'_>) -> SummaryRecord {
+    let has_leak =
+        status.check_results().iter().any(|it| it.status.outcome == Outcome::Failed && it.evidence.leak.is_some());
+    let monitors = plan.monitors.iter().map(|it| {
+        let observation = context.observations.monitors.get(&it.name);
+        let inspections = if has_leak { leaks::inspections(it, status, observation) } else { Vec::new() };
+        let inspections = inspections.iter().map(Into::into).collect();
+        MonitorRecord { name: it.name.clone(), kind: it.source.kind(), inspections, ..MonitorRecord::default() }
+    });
+    let mut summary = SummaryRecord {
+        verdict,
+        started_at: status.started_at,
+        finished_at: status.termination.as_ref().map(|termination| termination.at),
+        cycles: status.cycles.clone(),
+        checks: status.check_results().to_vec(),
+        incidents: Some(status.incidents.as_deref().cloned().unwrap_or_default()),
+        recent_cycles: status.recent_cycles.clone(),
+        history: status.history.clone(),
+        monitors: monitors.collect(),
+        loads: status.loads.iter().map(|load| LoadRecord::new(load, &load.totals)).collect(),
+        ..SummaryRecord::default()
+    };
+    if let Some(record) = failed_cycle(plan, status, context.now) {
+        add_section(plan, &record, summary.incidents.get_or_insert_default());
+        summary.history.add(&record);
+        summary.cycles.completed += 1;
+        summary.cycles.failed += u32::from(record.outcome == Outcome::Failed);
+    }
+    summary
+}
+
+/// Returns the record of the current cycle if it has failed, or will fail for certain.
+fn failed_cycle(plan: &Plan, status: &RunState, now: DateTime<Utc>) -> Option<CycleRecord> {
+    let section = status.current_section.as_ref().filter(|section| section.section == SectionKind::Cycle)?;
+    if section.outcome.is_some() {
+        return section.failure.is_some().then(|| record(plan, section, status, now));
+    }
+    let mut steps = section.phases.iter().flat_map(|phase| &phase.steps);
+    let has_hung = steps.any(|step| step.state == StepState::Failed && step.reason == Reason::NotRecovered);
+    if !has_hung && status.monitors().iter().all(|monitor| monitor.fired == 0) {
+        return None;
+    }
+    let record = record(plan, section, status, now);
+    let has_alert = record.alerts.iter().any(|it| matches!(it.policy, AlertPolicy::FailCycle | AlertPolicy::FailRun));
+    (has_hung || has_alert).then_some(CycleRecord { outcome: Outcome::Failed, ..record })
+}

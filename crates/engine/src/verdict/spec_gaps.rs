@@ -1,0 +1,88 @@
+//! Gaps that only the spec shows, because it says what the run had to test. One finding is among them: a load that nothing judges.
+
+use crate::{faults, loads, monitor, signals};
+use soak_api::{
+    RunState,
+    checkpoint::Cause,
+    findings::{Finding, FindingKind},
+    records::{NO_WORK, only_watches},
+};
+use soak_findings::words;
+use soak_plan::Plan;
+
+/// Maximum number of faults and of monitors that are named.
+const MAX_NAMED: usize = 5;
+
+/// Returns the gaps of a run that has finished its cycles, the most important one of each kind first.
+pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
+    let mut all = Vec::new();
+    if let Some(loads::Unjudged { load, message }) = loads::find_unjudged_failure(plan, status) {
+        let fix = "read the errors of the load in the report; if they are expected, add a check that allows them";
+        let finding = new(FindingKind::LostRequests, &load, message, fix);
+        all.push(Finding { source: Cause::FailedRequests { load }, ..finding });
+    }
+    if let Some(message) = signals::describe_worst(status) {
+        let fix = "set podLeaks.forceCollections to false, or start Node.js with --inspect";
+        all.push(Finding { source: Cause::Signal, ..new(FindingKind::Incomplete, "signal", message, fix) });
+    }
+    if let Some(gap) = monitor::longest_gap(plan, status) {
+        all.push(new(kind(gap.is_long), "monitors", gap.message, "remove the cause, and repeat the run"));
+    }
+    for name in monitor::without_samples(plan, status).into_iter().take(MAX_NAMED) {
+        let message = format!("the monitor {name} had no sample");
+        all.push(new(
+            kind(false),
+            &format!("monitor/{name}"),
+            message,
+            "if you expected some, check its query or selector",
+        ));
+    }
+    all.extend(find_fault_gaps(plan, status));
+    for loads::Note { load, message, .. } in loads::notes(plan, status).into_iter().filter(|it| it.prevents_success) {
+        let gap = new(kind(true), &format!("load/{load}"), message, "remove the cause, and repeat the run");
+        all.push(Finding { source: Cause::Load { load }, ..gap });
+    }
+    if tests_no_work(plan) {
+        all.push(new(kind(false), "work", NO_WORK.into(), "add a load, or a step that gives the pods work"));
+    }
+    // The name of the pod would change the ID.
+    let spins =
+        status.untested_spins().map(|it| Finding { id: words::id(kind(false), "spin"), ..words::not_tested(&it) });
+    all.extend(spins.chain(status.named_omissions().map(|part| words::not_tested(part))));
+    all
+}
+
+/// Returns the gap for cycles whose outcomes neither meet nor miss the criteria.
+pub(super) fn undecided_cycles(message: String) -> Finding {
+    new(FindingKind::Undecided, "cycles", message, "remove what made cycles inconclusive, or add cycles")
+}
+
+fn new(kind: FindingKind, subject: &str, message: String, fix: &str) -> Finding {
+    Finding { id: words::id(kind, subject), kind, message, fix: fix.into(), ..Finding::default() }
+}
+
+const fn kind(is_required: bool) -> FindingKind {
+    if is_required { FindingKind::Incomplete } else { FindingKind::NotTested }
+}
+
+fn find_fault_gaps(plan: &Plan, status: &RunState) -> Vec<Finding> {
+    let mut all = Vec::new();
+    if let missed @ 1.. = status.cycles_without_overlap {
+        let message =
+            format!("in {missed} of {} cycles, a fault overlapped no step (NoOverlap)", status.cycles.completed);
+        all.push(new(kind(false), "overlap", message, "lengthen the fault, or start it earlier"));
+    }
+    let untested = faults::find_untested(plan, status);
+    if let Some(first) = untested.first() {
+        let names = untested.iter().take(MAX_NAMED).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
+        let message = format!("no cycle has tested these faults: {names}");
+        all.push(new(kind(first.is_required), "faults", message, "read why in the records of their steps"));
+    }
+    all
+}
+
+fn tests_no_work(plan: &Plan) -> bool {
+    let steps: Vec<&str> = plan.phases.iter().flat_map(|phase| &phase.steps).map(|step| step.action.kind()).collect();
+    let monitors: Vec<_> = plan.monitors.iter().map(|monitor| monitor.source.kind()).collect();
+    plan.loads.is_empty() && only_watches(&steps, &monitors)
+}

@@ -1,0 +1,141 @@
+//! Findings about checks that have failed.
+//!
+//! This folder may use the words and the advice.
+
+mod leaks;
+mod requests;
+
+use chrono::{DateTime, Utc};
+
+use crate::{Found, Rank, Role, Run, advice, circumstances, words};
+use soak_api::{
+    MetricName, RequestFigure,
+    checkpoint::{Cause, CheckResult, Evidence, Outcome},
+    findings::{Finding, FindingKind},
+    format,
+    records::WORKING_SET,
+    spec::{criteria::Statistic, monitor::MonitorKind},
+};
+
+/// Maximum number of checks that are read. Only forged records have more.
+pub(crate) const MAX_CHECKS: usize = 512;
+
+pub(crate) use leaks::residues;
+
+pub(crate) fn find<'a>(run: &'a Run<'_>) -> impl Iterator<Item = Found> + 'a {
+    let failed = run.summary.checks.iter().take(MAX_CHECKS).filter(|check| check.status.outcome == Outcome::Failed);
+    let certain = failed.filter(|check| run.is_judged() || is_certain(&check.evidence));
+    certain.flat_map(|check| {
+        if check.evidence.leak.is_some() { leaks::describe(run, check) } else { vec![describe(run, check)] }
+    })
+}
+
+/// Returns whether further cycles are unlikely to change the failure of a check.
+fn is_certain(evidence: &Evidence) -> bool {
+    let is_extreme = match evidence.statistic {
+        Some(Statistic::Max) => exceeded(evidence).is_some(),
+        Some(Statistic::Min) => evidence.value < evidence.min,
+        Some(Statistic::FailureRate) => evidence.max.is_some_and(|max| max <= 0.0),
+        _ => false,
+    };
+    let is_defect = evidence.leak.is_some() || evidence.is_idle_cpu || evidence.breaks_responses();
+    evidence.compared_phases.is_empty() && (is_extreme || is_defect || evidence.window.is_some())
+}
+
+/// Returns the value and the maximum of a check whose value is too high.
+fn exceeded(evidence: &Evidence) -> Option<(f64, f64)> {
+    evidence.value.zip(evidence.max).filter(|(value, max)| value > max)
+}
+
+fn classify(run: &Run<'_>, evidence: &Evidence) -> (FindingKind, Rank) {
+    let (metric, is_too_high) = (evidence.metric_name(), exceeded(evidence).is_some());
+    let is_comparison = evidence.release.is_some() || !evidence.compared_phases.is_empty();
+    let is_of_logs = run.monitor_of(metric).is_some_and(|monitor| monitor.kind == MonitorKind::PodLogs);
+    match evidence.statistic {
+        _ if evidence.is_idle_cpu => (FindingKind::Spin, Rank::Spin),
+        _ if evidence.breaks_responses() => (FindingKind::ChangedResponse, Rank::Response),
+        statistic if is_comparison || statistic == Some(Statistic::Change) => (FindingKind::Regression, Rank::Check),
+        Some(Statistic::GrowthPerHour) if metric.is_of_monitor() && is_too_high => (FindingKind::Leak, Rank::Defect),
+        Some(Statistic::FailureRate) if metric.figure() == Some(RequestFigure::Outcomes) && is_too_high => {
+            (FindingKind::LostRequests, Rank::Check)
+        }
+        _ if is_of_logs && is_too_high => (FindingKind::LogMatch, Rank::Check),
+        _ => (FindingKind::CheckFailed, Rank::Check),
+    }
+}
+
+fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
+    let CheckResult { status, evidence } = check;
+    let (kind, rank) = classify(run, evidence);
+    let described = match kind {
+        FindingKind::Spin | FindingKind::ChangedResponse => Some(status.message.clone()),
+        FindingKind::Regression if evidence.statistic != Some(Statistic::Change) => Some(status.message.clone()),
+        FindingKind::LostRequests => requests::describe(run, evidence),
+        FindingKind::Leak if !evidence.is_partial() => describe_growth(run, evidence),
+        FindingKind::LogMatch if !evidence.is_partial() => describe_line(run, evidence),
+        _ => None,
+    };
+    let first_at = evidence.periods.iter().map(|period| period.from).min();
+    let advice = advice::for_check(kind, check);
+    let finding = Finding {
+        id: words::id(kind, &status.name),
+        kind,
+        message: described.unwrap_or_else(|| describe_figures(run, check)),
+        during: requests::worst_phase(evidence).or_else(|| find_phase(run, first_at?)).map(str::to_owned),
+        first_at,
+        details: circumstances::find_for_check(run, evidence),
+        fix: advice.fix,
+        skip: advice.skip,
+        source: Cause::Check { check: status.name.clone() },
+    };
+    let is_of_requests = evidence.metric_name().figure().is_some() && kind != FindingKind::Regression;
+    Found { finding, rank, role: if is_of_requests { Role::BadRequests(evidence.periods.clone()) } else { Role::None } }
+}
+
+/// Returns the message of a check that has no sentence for its kind.
+fn describe_figures(run: &Run<'_>, CheckResult { status, evidence }: &CheckResult) -> String {
+    // The first line of the run can be from another time than that of the check.
+    let line = exceeded(evidence).and_then(|_| describe_line(run, evidence));
+    let line = line.map(|line| format!("{line}, and ")).unwrap_or_default();
+    let is_rate = evidence.statistic == Some(Statistic::FailureRate) && evidence.metric_name().figure().is_some();
+    let phase = match evidence.periods.first() {
+        Some(period) if is_rate && evidence.window.is_none() => {
+            find_phase(run, period.from + (period.until - period.from) / 2)
+        }
+        _ => None,
+    };
+    let phase = phase.map(|phase| format!("; it was worst during {phase}")).unwrap_or_default();
+    format!("{line}check {} failed: {}{phase}", status.name, status.message)
+}
+
+fn find_phase<'a>(run: &Run<'a>, at: DateTime<Utc>) -> Option<&'a str> {
+    let mut phases = run.sections.iter().flat_map(|section| &section.phases);
+    Some(&phases.find(|phase| phase.started_at <= at && phase.finished_at.is_some_and(|end| at < end))?.name)
+}
+
+/// Quotes the first line that the monitor of a check has found.
+fn describe_line(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
+    let monitor = run.monitor_of(evidence.metric_name())?;
+    Some(words::describe_line(monitor.lines.first()?, Some(monitor)))
+}
+
+#[expect(clippy::cast_precision_loss, reason = "limits are far below 2^53")]
+fn describe_growth(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
+    let (subject, metric, (per_hour, max)) = (evidence.subject.as_ref()?, evidence.metric_name(), exceeded(evidence)?);
+    let [rate, max] = [per_hour, max].map(|value| format::value(value, &evidence.unit));
+    let MetricName::Monitor { resource: Some(resource @ ("memory" | "disk")), .. } = metric else {
+        return Some(format!("the series {subject} of {metric} grows by {rate} per hour (allowed: {max})"));
+    };
+    let monitor = if resource == "memory" { run.monitor_of(metric) } else { None };
+    let end = monitor.iter().flat_map(|it| &it.pods).find(|it| it.pod == *subject).and_then(|pod| {
+        let (limit, last) = (pod.memory_limit? as f64, f64::from(pod.series.get(resource)?.buckets.last()?.mean));
+        Some(format!(", and at this rate {}", words::time_to_limit(limit, (limit - last).max(0.0) / per_hour)))
+    });
+    let is_working_set = monitor.is_some_and(|monitor| monitor.kind == MonitorKind::PodUsage);
+    let note = if is_working_set { format!("; {WORKING_SET}") } else { String::new() };
+    Some(format!(
+        "{} (allowed: {max}){}{note}",
+        words::describe_usage(subject, resource, &rate),
+        end.unwrap_or_default()
+    ))
+}

@@ -1,0 +1,292 @@
+//! Adds the failures and the faults of a section to those of its run.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::older;
+use soak_api::{
+    Reason,
+    checkpoint::{Cause, Failure, Outcome, OutputValue, SectionKind, TimeRange},
+    findings::{Fault, FaultResult, Incident, IncidentKind, Incidents, Restart, RestartCause},
+    records::{AlertRecord, CycleRecord, PhaseRecord, StepRecord},
+    spec::{
+        monitor::{AlertPolicy, MonitorKind},
+        step::InjectStep,
+    },
+    text,
+};
+
+const MAX_FAILURES: usize = 24;
+const MAX_FAULTS: usize = 32;
+const MAX_PERIODS: usize = 16;
+const MAX_PODS: usize = 8;
+/// Time before the end of a container in which its pod can already fail: the probes and the grace period.
+const BEFORE_RESTART: TimeDelta = TimeDelta::seconds(60);
+/// Time for which the alert about a restart fires.
+const RESTART_ALERT: TimeDelta = TimeDelta::seconds(70);
+/// Longest time for which the kubelet delays a restart, and then reports it.
+const BACK_OFF: TimeDelta = TimeDelta::minutes(6);
+/// Time after a fault in which its failures can show.
+const AFTERMATH: TimeDelta = TimeDelta::seconds(10);
+
+/// Adds a section. Of an unfinished one, only its alerts and missing recoveries count, because a retry can undo other failures.
+pub fn add_section(incidents: &mut Incidents, record: &CycleRecord) {
+    if record.section == SectionKind::Cycle {
+        incidents.cycles = incidents.cycles.saturating_add(1);
+        incidents.failed_cycles = incidents.failed_cycles.saturating_add((record.outcome == Outcome::Failed).into());
+    }
+    for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()) {
+        add_fault(&mut incidents.faults, record, phase, step);
+    }
+    let is_excused = record.failure.as_ref().is_some_and(|failure| failure.reason == Reason::BusyNode);
+    if record.outcome != Outcome::Failed && !is_excused {
+        return;
+    }
+    let mut section = Section { incidents, record };
+    section.add_restarts();
+    section.add_alerts();
+    section.add_steps();
+}
+
+/// Returns the fault of a step. Its name stands for its behavior until the engine sets that from the spec.
+pub(crate) fn fault(phase: &str, step: &str) -> Fault {
+    Fault { phase: phase.into(), step: step.into(), behavior: step.parse().ok(), peers: None }
+}
+
+fn steps(record: &CycleRecord) -> impl Iterator<Item = (&PhaseRecord, &StepRecord)> {
+    record.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)))
+}
+
+fn path((phase, step): (&PhaseRecord, &StepRecord)) -> String {
+    format!("{}/{}", phase.name, step.name)
+}
+
+fn text_output(step: &StepRecord, name: &str) -> Option<String> {
+    if let OutputValue::Text(value) = step.outputs.get(name)? { Some(text::cut(value, text::MESSAGE)) } else { None }
+}
+
+fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseRecord, step: &StepRecord) {
+    let result = match all.iter().position(|it| it.fault.phase == phase.name && it.fault.step == step.name) {
+        Some(index) => &mut all[index],
+        None if all.len() < MAX_FAULTS => {
+            all.push_mut(FaultResult { fault: fault(&phase.name, &step.name), ..FaultResult::default() })
+        }
+        None => return,
+    };
+    result.times = result.times.saturating_add(1);
+    result.fault.peers = result.fault.peers.take().or_else(|| text_output(step, InjectStep::PEERS));
+    if let Some(shortfall) = text_output(step, InjectStep::SHORTFALL) {
+        (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), Some(shortfall));
+    } else if let Some(seconds) = step.outputs.get(InjectStep::LOAD_RECOVERY).and_then(OutputValue::as_number) {
+        result.slowest_recovery_seconds = Some(result.slowest_recovery_seconds.unwrap_or(0.0).max(seconds));
+    }
+    for load in &record.loads {
+        let own = load.faults.iter().filter(|it| it.phase == phase.name && it.step == step.name);
+        for impact in own.filter(|impact| impact.failed_requests > 0) {
+            let failed = result.failed_requests.entry(load.name.clone()).or_default();
+            *failed = failed.saturating_add(impact.failed_requests);
+        }
+    }
+}
+
+/// Section that has failed.
+struct Section<'a> {
+    incidents: &'a mut Incidents,
+    record: &'a CycleRecord,
+}
+
+impl<'a> Section<'a> {
+    /// Returns the alerts that have failed the section.
+    fn alerts(&self) -> impl Iterator<Item = &'a AlertRecord> + use<'a> {
+        let record = self.record;
+        record.alerts.iter().filter(move |alert| {
+            let is_cause = record.failure.as_ref().is_some_and(|it| it.cause.is_alert(&alert.monitor, &alert.alert));
+            let fails_cycles = matches!(alert.policy, AlertPolicy::FailCycle | AlertPolicy::FailRun);
+            is_cause || fails_cycles && record.section == SectionKind::Cycle
+        })
+    }
+
+    fn kind_of(&self, alert: &AlertRecord) -> Option<MonitorKind> {
+        self.record.monitors.iter().find(|monitor| monitor.name == alert.monitor).map(|monitor| monitor.kind)
+    }
+
+    fn add_restarts(&mut self) {
+        let record = self.record;
+        for monitor in record.monitors.iter().filter(|monitor| monitor.kind == MonitorKind::PodHealth) {
+            let restarts = if monitor.restarts.is_empty() {
+                older::restarts(self.incidents, record, &monitor.name)
+            } else {
+                monitor.restarts.clone()
+            };
+            for Restart { pod, at, cause, exit_code, is_node_busy, seen_at: _ } in restarts {
+                let is_about = |alert: &&AlertRecord| {
+                    let is_near = alert.since - at <= RESTART_ALERT && alert.resolved_at.is_none_or(|end| at <= end);
+                    alert.monitor == monitor.name && alert.subject == pod && is_near
+                };
+                let Some(alert) = self.alerts().find(is_about) else { continue };
+                let new = Incident {
+                    kind: IncidentKind::Restart(cause),
+                    source: Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() },
+                    reason: Reason::AlertFiring,
+                    exit_code: Some(exit_code),
+                    is_node_busy,
+                    fault: self.find_fault(at),
+                    pods: vec![pod],
+                    ..Incident::default()
+                };
+                self.add(new, TimeRange { from: at, until: at });
+            }
+        }
+    }
+
+    fn add_alerts(&mut self) {
+        for alert in self.alerts() {
+            let (kind, time) = (self.kind_of(alert), TimeRange { from: alert.since, until: alert.fired_at });
+            let is_of_pod = matches!(kind, Some(MonitorKind::PodHealth | MonitorKind::PodLogs));
+            let pod = is_of_pod.then_some(alert.subject.as_str());
+            if kind == Some(MonitorKind::PodHealth) && self.find_restart(pod, time, BACK_OFF).is_some() {
+                continue;
+            }
+            let subject = if alert.subject.is_empty() { String::new() } else { format!(" ({})", alert.subject) };
+            let new = Incident {
+                kind: if kind == Some(MonitorKind::PodLogs) { IncidentKind::LogMatch } else { IncidentKind::Alert },
+                source: Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() },
+                reason: Reason::AlertFiring,
+                message: format!("alert {}/{}{subject} fired: {}", alert.monitor, alert.alert, alert.cause),
+                follows: self.find_restart(pod, time, AFTERMATH),
+                fault: self.find_fault(alert.since),
+                pods: pod.map(str::to_owned).into_iter().collect(),
+                ..Incident::default()
+            };
+            self.add(new, time);
+        }
+    }
+
+    fn add_steps(&mut self) {
+        let record = self.record;
+        let failed: Vec<_> = steps(record).filter(|(_, step)| step.outcome == Some(Outcome::Failed)).collect();
+        for &(phase, step) in &failed {
+            let has_symptom =
+                step.reason == Reason::NotRecovered && step.outputs.contains_key(InjectStep::LOAD_SYMPTOM);
+            if !has_symptom && record.finished_at.is_none() {
+                continue;
+            }
+            let from = step.started_at.unwrap_or(phase.started_at);
+            let time = TimeRange { from, until: step.finished_at.unwrap_or(from) };
+            let is_cause = record.cause().is_some_and(|(_, cause)| std::ptr::eq(cause, step)) || failed.len() == 1;
+            let failure = record.failure.as_ref().filter(|it| is_cause && !matches!(*it.cause, Cause::Alert { .. }));
+            let message = match failure {
+                Some(failure) if step.message.is_empty() => &failure.message,
+                _ => &step.message,
+            };
+            // Pods that are ready again can't blame a back-off.
+            let unready = step.outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
+            let new = Incident {
+                kind: if has_symptom { IncidentKind::NoRecovery } else { IncidentKind::Step },
+                source: Cause::Step { phase: phase.name.clone(), step: step.name.clone() },
+                reason: step.reason.clone(),
+                message: message.clone(),
+                follows: self.find_restart(None, time, if unready > Some(0.0) { BACK_OFF } else { TimeDelta::zero() }),
+                is_node_busy: step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true)),
+                fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
+                ..Incident::default()
+            };
+            self.add(new, time);
+        }
+        let Some(failure) = &record.failure else { return };
+        let has_alert = self.alerts().any(|alert| failure.cause.is_alert(&alert.monitor, &alert.alert));
+        let has_step = !failed.is_empty() && !matches!(*failure.cause, Cause::Phase { .. } | Cause::Alert { .. });
+        if !has_alert && !has_step {
+            let new = Incident { fault: self.injection(failure), ..from_failure(failure) };
+            self.add(
+                new,
+                TimeRange { from: record.started_at, until: record.finished_at.unwrap_or(record.started_at) },
+            );
+        }
+    }
+
+    /// Returns the fault that a failure names, as `PHASE/STEP`.
+    fn injection(&self, failure: &Failure) -> Option<String> {
+        steps(self.record).find(|(_, step)| Some(&step.name) == failure.injection.as_ref()).map(path)
+    }
+
+    /// Returns the latest fault that was active at a time, as `PHASE/STEP`.
+    fn find_fault(&self, at: DateTime<Utc>) -> Option<String> {
+        let is_active = |(_, step): &(&PhaseRecord, &StepRecord)| {
+            let is_fault =
+                step.fault().is_some() || step.kind.as_deref() == Some("inject") && step.finished_at.is_none();
+            is_fault
+                && step.started_at.is_some_and(|start| start <= at)
+                && step.finished_at.is_none_or(|end| at - end <= AFTERMATH)
+        };
+        steps(self.record).filter(is_active).max_by_key(|(_, step)| step.started_at).map(path)
+    }
+
+    /// Returns the cause of a restart that has occurred during a time, or at most `earlier` before it. A failure of the pod itself can
+    /// precede its end.
+    fn find_restart(&self, pod: Option<&str>, time: TimeRange, earlier: TimeDelta) -> Option<RestartCause> {
+        let later = if pod.is_some() { BEFORE_RESTART } else { TimeDelta::zero() };
+        self.incidents.failures.iter().find_map(|incident| {
+            let IncidentKind::Restart(cause) = incident.kind else { return None };
+            let has_pod =
+                pod.is_none_or(|pod| incident.pods.len() == MAX_PODS || incident.pods.iter().any(|it| it == pod));
+            let is_near = |end: &TimeRange| time.from - end.from <= earlier && end.from - time.until <= later;
+            (has_pod && incident.periods.iter().any(is_near)).then_some(cause)
+        })
+    }
+
+    fn add(&mut self, new: Incident, time: TimeRange) {
+        let record = self.record;
+        let phase = record.phases.iter().rfind(|phase| phase.started_at <= time.from).map(|phase| phase.name.clone());
+        let new = Incident { section: record.section, last_cycle: record.cycle, phase, ..new };
+        let Some((incident, is_new_section)) = add_occurrence(&mut self.incidents.failures, new, time) else { return };
+        if !is_new_section {
+            return;
+        }
+        for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()).take(MAX_FAULTS) {
+            let name = path((phase, step));
+            if step.started_at > Some(time.until) {
+                incident.later_faults.insert(name);
+            } else {
+                let sections = incident.with_faults.entry(name).or_default();
+                *sections = sections.saturating_add(1);
+            }
+        }
+    }
+}
+
+/// Returns the incident of a failure whose step or alert isn't known.
+pub(crate) fn from_failure(failure: &Failure) -> Incident {
+    let Failure { reason, message, cause, .. } = failure.clone();
+    let kind = if matches!(*cause, Cause::Alert { .. }) { IncidentKind::Alert } else { IncidentKind::Step };
+    Incident { kind, source: *cause, is_node_busy: reason == Reason::BusyNode, reason, message, ..Incident::default() }
+}
+
+/// Counts an occurrence. Returns its incident, and whether it is the first one in its section.
+pub(crate) fn add_occurrence(all: &mut Vec<Incident>, new: Incident, time: TimeRange) -> Option<(&mut Incident, bool)> {
+    let message = text::cut(&text::without_colors(&new.message), 2 * text::MESSAGE);
+    let is_same = |known: &Incident| {
+        let has_same_source = matches!(new.kind, IncidentKind::Restart(_)) || known.source == new.source;
+        let has_same_text = || known.fault == new.fault && text::pattern(&known.message) == text::pattern(&message);
+        (known.kind, known.section, known.follows, known.is_node_busy)
+            == (new.kind, new.section, new.follows, new.is_node_busy)
+            && has_same_source
+            && (new.kind != IncidentKind::Step || known.reason == new.reason && has_same_text())
+    };
+    let incident = match all.iter().position(is_same) {
+        Some(index) => &mut all[index],
+        None if all.len() < MAX_FAILURES => all.push_mut(Incident { first_at: time.from, ..new.clone() }),
+        None => return None,
+    };
+    let is_new_section = incident.sections == 0 || incident.last_cycle != new.last_cycle;
+    incident.sections = incident.sections.saturating_add(is_new_section.into());
+    incident.times = incident.times.saturating_add(1);
+    (incident.last_cycle, incident.message) = (new.last_cycle, message);
+    incident.periods.push(time);
+    incident.periods.drain(..incident.periods.len().saturating_sub(MAX_PERIODS));
+    for pod in new.pods {
+        if incident.pods.len() < MAX_PODS && !incident.pods.contains(&pod) {
+            incident.pods.push(pod);
+        }
+    }
+    Some((incident, is_new_section))
+}

@@ -1,0 +1,192 @@
+//! Explains a verdict as one list of findings and gaps. The status, the terminal, reports, notifications and histories all show it.
+//!
+//! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
+//! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
+//! [`headline`] puts the verdict into one sentence.
+//!
+//! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
+
+mod advice;
+mod causes;
+mod checks;
+pub mod circumstances;
+mod gaps;
+mod headline;
+mod incidents;
+mod older;
+mod sections;
+pub mod words;
+
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+
+use soak_api::{
+    MetricName, Reason,
+    checkpoint::{Cause, Resource, RunPhase, TimeRange},
+    findings::{Fault, Finding, FindingKind, Incidents, RestartCause},
+    records::{Blame, BlameReader, CycleHistory, CycleRecord, LoadRecord, MonitorRecord, SummaryRecord},
+    text,
+};
+
+pub use advice::describe_fix;
+pub use headline::headline;
+pub use incidents::add_section;
+
+/// Maximum number of findings and gaps.
+const MAX_FINDINGS: usize = 64;
+/// Maximum number of details of each.
+const MAX_DETAILS: usize = 6;
+/// Maximum length of a message in bytes.
+const MAX_MESSAGE: usize = 768;
+
+/// Returns the findings of a run and then its gaps, the most important one first.
+///
+/// The summary is enough, and can be that of an active run. `sections` add quotes from logs and events. They also replace the incidents that
+/// older releases didn't store.
+pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> {
+    let run = Run::new(summary, sections);
+    let from_spec = run.incidents.from_spec.iter().map(|finding| Found::new(finding.clone(), Rank::Check));
+    let mut all: Vec<Found> = sections::find(&run).chain(checks::find(&run)).chain(from_spec).collect();
+    all.extend(gaps::find(&run));
+    all.extend(explain_ending(&run, &all));
+    all.sort_by_key(|found| {
+        let Finding { kind, first_at, .. } = found.finding;
+        if kind.is_gap() { (Some(kind), Rank::Check, None) } else { (None, found.rank, first_at) }
+    });
+    causes::fold(all).into_iter().take(MAX_FINDINGS).map(limit).collect()
+}
+
+/// Data from which the findings of a run are derived.
+struct Run<'a> {
+    summary: &'a SummaryRecord,
+    sections: &'a [&'a CycleRecord],
+    incidents: Cow<'a, Incidents>,
+    history: Cow<'a, CycleHistory>,
+}
+
+impl<'a> Run<'a> {
+    fn new(summary: &'a SummaryRecord, sections: &'a [&'a CycleRecord]) -> Self {
+        Self {
+            summary,
+            sections,
+            incidents: older::incidents(summary, sections),
+            history: older::history(summary, sections),
+        }
+    }
+
+    /// Returns whether the checks have their last results. Before that, only some failures are certain.
+    fn is_judged(&self) -> bool {
+        self.summary.verdict.phase.is_final() && self.summary.verdict.phase != RunPhase::Aborted
+    }
+
+    fn monitor(&self, name: &str) -> Option<&'a MonitorRecord> {
+        self.summary.monitors.iter().find(|monitor| monitor.name == name)
+    }
+
+    fn monitor_of(&self, metric: MetricName<'_>) -> Option<&'a MonitorRecord> {
+        if let MetricName::Monitor { monitor, .. } = metric { self.monitor(monitor) } else { None }
+    }
+
+    fn load_of(&self, metric: MetricName<'_>) -> Option<&'a LoadRecord> {
+        let MetricName::Load { load, .. } = metric else { return None };
+        self.summary.loads.iter().find(|it| it.name == load)
+    }
+
+    /// Returns the fault of a step, whose name has the form `PHASE/STEP`.
+    fn fault(&self, path: &str) -> Fault {
+        let known = self.incidents.faults.iter().find(|result| result.fault.path() == path);
+        known.map_or_else(
+            || {
+                let (phase, step) = path.split_once('/').unwrap_or(("", path));
+                incidents::fault(phase, step)
+            },
+            |result| result.fault.clone(),
+        )
+    }
+}
+
+/// Place among the findings. Causes come before their usual symptoms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// The setup has failed, or a cleanup has decided the verdict.
+    Preparation,
+    /// Leaks, hangs and restarts can cause each other, so the earliest one leads.
+    Defect,
+    Spin,
+    Cycle,
+    Response,
+    Check,
+    /// The failure of a section that hasn't decided the verdict.
+    Tolerated,
+}
+
+/// Finding with the facts that relate it to others.
+#[derive(Clone, Debug)]
+struct Found {
+    finding: Finding,
+    rank: Rank,
+    role: Role,
+}
+
+/// Part that a finding can play in a chain of causes.
+#[derive(Clone, Debug, PartialEq)]
+enum Role {
+    None,
+    /// Containers have ended, and were away at these times.
+    Restart(RestartCause, Vec<TimeRange>),
+    /// A load didn't recover at these times.
+    Outage(Vec<TimeRange>),
+    /// The failure has followed such a restart.
+    After(RestartCause),
+    /// Requests were slow or have failed at these times.
+    BadRequests(Vec<TimeRange>),
+    /// A resource grows by this amount per hour.
+    Growth(Resource, f64),
+    /// A check for leaks has too few samples.
+    OpenLeak,
+}
+
+impl Found {
+    const fn new(finding: Finding, rank: Rank) -> Self {
+        Self { finding, rank, role: Role::None }
+    }
+}
+
+/// Returns the finding or the gap for an end that nothing else explains, such as that of a load with `stopAtFailureRate`.
+fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
+    let verdict = &run.summary.verdict;
+    let has = |is_wanted: fn(FindingKind) -> bool| others.iter().any(|found| is_wanted(found.finding.kind));
+    let is_system = verdict.blame(run.summary.cycles.completed, BlameReader::Report) == Some(Blame::System);
+    let kind = match (&verdict.cause, verdict.phase) {
+        _ if verdict.message.is_empty() => return None,
+        (_, RunPhase::Inconclusive) if !has(FindingKind::prevents_success) => FindingKind::Incomplete,
+        _ if !is_system => return None,
+        (Cause::FailedRequests { .. }, _) if !has(|kind| kind == FindingKind::LostRequests) => {
+            FindingKind::LostRequests
+        }
+        _ if has(|kind| !kind.is_gap()) => return None,
+        (Cause::Alert { .. }, _) => FindingKind::AlertFired,
+        (Cause::Check { .. }, _) => FindingKind::CheckFailed,
+        _ => FindingKind::StepFailed,
+    };
+    let finding = Finding {
+        id: words::id(kind, &words::name_source(&verdict.cause)),
+        kind,
+        message: verdict.message.clone(),
+        fix: advice::for_reason(&verdict.reason),
+        source: verdict.cause.clone(),
+        ..Finding::default()
+    };
+    Some(Found::new(finding, if verdict.reason == Reason::LoadFailed { Rank::Cycle } else { Rank::Check }))
+}
+
+/// Limits the size of a finding, and puts each text on one line.
+fn limit(mut finding: Finding) -> Finding {
+    finding.details.truncate(MAX_DETAILS);
+    for part in [&mut finding.message, &mut finding.fix].into_iter().chain(&mut finding.details) {
+        *part = text::cut(&words::one_line(part), MAX_MESSAGE);
+    }
+    finding
+}

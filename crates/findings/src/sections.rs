@@ -1,0 +1,216 @@
+//! Findings about sections that have failed: missing recoveries, restarts, lines of logs, alerts and steps.
+
+use chrono::TimeDelta;
+
+use crate::{
+    Found, Rank, Role, Run, advice, circumstances, gaps,
+    words::{self, count, counted, quote},
+};
+use soak_api::{
+    Reason,
+    checkpoint::{Cause, SectionKind},
+    findings::{Finding, FindingKind, Incident, IncidentKind, RestartCause},
+    records::{FaultCounts, MatchedLine},
+};
+
+/// Time before the end of a container in which a line can tell its reason.
+const LAST_WORDS: TimeDelta = TimeDelta::minutes(1);
+
+pub(crate) fn find<'a>(run: &'a Run<'_>) -> impl Iterator<Item = Found> + 'a {
+    let mut all: Vec<&Incident> = run.incidents.failures.iter().collect();
+    all.sort_by_key(|incident| std::cmp::Reverse(incident.sections));
+    all.into_iter().map(|incident| describe(run, incident))
+}
+
+fn describe(run: &Run<'_>, incident: &Incident) -> Found {
+    let fault = incident.fault.as_deref().map(|path| run.fault(path));
+    let source = words::name_source(&incident.source);
+    let periods = incident.periods.clone();
+    let (kind, subject, message, role) = match incident.kind {
+        IncidentKind::Restart(cause) => {
+            let (kind, subject) = name_restart(cause);
+            (kind, subject.to_owned(), describe_restart(run, incident, cause), Role::Restart(cause, periods))
+        }
+        IncidentKind::NoRecovery => {
+            let subject = fault.as_ref().map_or(source, |fault| fault.step.clone());
+            (FindingKind::NoRecovery, subject, describe_no_recovery(incident), Role::Outage(periods))
+        }
+        IncidentKind::LogMatch => (FindingKind::LogMatch, source, describe_alert(run, incident), Role::None),
+        IncidentKind::Alert => (FindingKind::AlertFired, source, describe_alert(run, incident), Role::None),
+        IncidentKind::Step => (FindingKind::StepFailed, source, describe_step(run, incident), Role::None),
+    };
+    let advice = advice::for_incident(incident, fault.as_ref());
+    let finding = Finding {
+        id: words::id(kind, &subject),
+        kind,
+        message,
+        during: incident.fault.clone().or_else(|| incident.phase.clone()),
+        first_at: Some(incident.first_at),
+        details: circumstances::find_for_incident(run, incident),
+        fix: advice.fix,
+        skip: advice.skip,
+        source: incident.source.clone(),
+    };
+    if incident.is_node_busy {
+        // A back-off after these kills is part of the gap, but the engine alone excuses the requests of a check.
+        let role = if let Role::Restart(cause, _) = role { Role::Restart(cause, Vec::new()) } else { Role::None };
+        return Found { role, ..gaps::busy_node(finding) };
+    }
+    Found { finding, rank: rank(run, incident), role: incident.follows.map_or(role, Role::After) }
+}
+
+fn rank(run: &Run<'_>, incident: &Incident) -> Rank {
+    let verdict = &run.summary.verdict;
+    match (incident.section, incident.kind) {
+        (_, IncidentKind::NoRecovery | IncidentKind::Restart(_)) => Rank::Defect,
+        (SectionKind::Setup, _) => Rank::Preparation,
+        (SectionKind::Cleanup, _) if verdict.reason == Reason::CleanupFailed => Rank::Preparation,
+        // The criteria can tolerate failed cycles.
+        (SectionKind::Cycle, _) if !matches!(verdict.cause, Cause::Check { .. }) => Rank::Cycle,
+        (SectionKind::Cycle | SectionKind::Cleanup, _) => Rank::Tolerated,
+    }
+}
+
+const fn name_restart(cause: RestartCause) -> (FindingKind, &'static str) {
+    match cause {
+        RestartCause::LivenessProbe => (FindingKind::KilledByProbe, "liveness"),
+        RestartCause::StartupProbe => (FindingKind::KilledByProbe, "startup"),
+        RestartCause::MemoryLimit => (FindingKind::OutOfMemory, "container"),
+        RestartCause::HeapLimit => (FindingKind::OutOfMemory, "heap"),
+        RestartCause::Panic => (FindingKind::Crash, "panic"),
+        RestartCause::Exit => (FindingKind::Crash, "exit"),
+        RestartCause::Unknown => (FindingKind::Crash, "unknown"),
+    }
+}
+
+fn describe_restart(run: &Run<'_>, incident: &Incident, cause: RestartCause) -> String {
+    let first = incident.pods.first().map_or("", String::as_str);
+    let pods = match incident.pods.len() {
+        0 | 1 => format!("pod {first}"),
+        all => format!("pod {first} and {}", counted(all as u64 - 1, "other")),
+    };
+    let code = incident.exit_code.unwrap_or_default();
+    let claim = match cause {
+        RestartCause::LivenessProbe => format!("the liveness probe killed {pods}"),
+        RestartCause::StartupProbe => format!("the startup probe killed {pods}"),
+        RestartCause::MemoryLimit => format!("{pods} ran out of memory"),
+        RestartCause::HeapLimit => format!("{pods} ran out of memory at the heap limit of the runtime"),
+        RestartCause::Panic => format!("{pods} crashed with a panic"),
+        RestartCause::Exit => format!("{pods} crashed with exit code {code}"),
+        RestartCause::Unknown => format!("{pods} restarted for an unknown reason"),
+    };
+    let is_last = |line: &&MatchedLine| {
+        let is_before = |at| (-TimeDelta::seconds(2)..=LAST_WORDS).contains(&(at - line.at));
+        incident.pods.contains(&line.pod)
+            && (is_before(incident.first_at) || incident.periods.iter().any(|end| is_before(end.from)))
+    };
+    let is_own_end = matches!(cause, RestartCause::Panic | RestartCause::Exit | RestartCause::Unknown);
+    let line = match lines(run, None).find(is_last) {
+        Some(line) if is_own_end => format!(", and logged “{}”", quote(&line.text)),
+        _ => String::new(),
+    };
+    let fault = incident.fault.as_deref().map(|path| words::title(&run.fault(path)));
+    let fault = fault.map(|title| format!(" during {title}")).unwrap_or_default();
+    let times = if incident.times as usize > incident.pods.len().max(1) {
+        format!("; the run had {} such restarts", count(incident.times))
+    } else {
+        String::new()
+    };
+    format!("{claim}{fault}{line}{times}")
+}
+
+/// Returns the matched lines of one monitor or of all, oldest first. Only records have them, because they must be redacted.
+fn lines<'a>(run: &'a Run<'_>, name: Option<&'a str>) -> impl Iterator<Item = &'a MatchedLine> {
+    let monitors = run.sections.iter().flat_map(|section| &section.monitors).chain(&run.summary.monitors);
+    monitors.filter(move |monitor| name.is_none_or(|name| monitor.name == name)).flat_map(|monitor| &monitor.lines)
+}
+
+fn describe_no_recovery(incident: &Incident) -> String {
+    match incident.sections {
+        0 | 1 => incident.message.clone(),
+        cycles => format!("{}; this happened in {}", incident.message, counted(cycles.into(), "cycle")),
+    }
+}
+
+fn describe_alert(run: &Run<'_>, incident: &Incident) -> String {
+    let line = match &incident.source {
+        Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => {
+            lines(run, Some(monitor)).next().map(|line| words::describe_line(line, run.monitor(monitor)))
+        }
+        _ => None,
+    };
+    let claim = line.unwrap_or_else(|| incident.message.clone());
+    if incident.section == SectionKind::Cycle {
+        return format!("{claim}, and the run failed in {}", describe_cycles(run, incident));
+    }
+    claim
+}
+
+fn describe_step(run: &Run<'_>, incident: &Incident) -> String {
+    let subject = match (&incident.source, incident.section) {
+        (Cause::Step { phase, step }, _) => format!("step {phase}/{step}"),
+        (_, SectionKind::Cycle) => "the run".into(),
+        (_, SectionKind::Setup) => "the setup".into(),
+        (_, SectionKind::Cleanup) => "the cleanup".into(),
+    };
+    let failed = match incident.section {
+        SectionKind::Cycle => format!("{subject} failed in {}", describe_cycles(run, incident)),
+        SectionKind::Setup | SectionKind::Cleanup => format!("{subject} failed"),
+    };
+    match describe_unready_pod(run, incident) {
+        Some(pod) => format!("{pod}, so {failed}"),
+        None if incident.message.is_empty() => failed,
+        None => format!("{failed}: {}", quote(&incident.message)),
+    }
+}
+
+/// Describes a new pod that has not got ready while a `wait` step ran out of time.
+fn describe_unready_pod(run: &Run<'_>, incident: &Incident) -> Option<String> {
+    let section = run.sections.iter().find(|it| (it.section, it.cycle) == (incident.section, incident.last_cycle))?;
+    let (phase, step) = section.cause()?;
+    let is_own = incident.source == Cause::Step { phase: phase.name.clone(), step: step.name.clone() };
+    if !is_own || step.kind.as_deref() != Some("wait") || step.reason != Reason::Timeout {
+        return None;
+    }
+    let evidence = section.evidence.as_ref()?;
+    // The pods of earlier failures can have been starting then.
+    let unready = evidence.pods.iter().filter(|pod| !pod.ready && pod.at.is_none_or(|at| step.started_at <= Some(at)));
+    let pod = unready.max_by_key(|pod| pod.at.unwrap_or(evidence.at))?;
+    let image = pod.containers.first().map(|it| format!(" with {}", it.image)).unwrap_or_default();
+    let warning = evidence.events.iter().rfind(|event| event.pod == pod.name && event.is_warning);
+    let cause = warning.map_or(&pod.state, |event| &event.message);
+    Some(format!("pod {}{image} doesn't get ready ({})", pod.name, quote(cause)))
+}
+
+/// Returns the cycles with an incident, as counts. If a fault makes it at least twice as frequent, compares both kinds of cycles.
+fn describe_cycles(run: &Run<'_>, incident: &Incident) -> String {
+    let (counts, known) = (&run.summary.cycles, run.incidents.failed_cycles);
+    let (failed, ended) = (counts.failed, counts.failed.saturating_add(counts.succeeded));
+    // If some failures aren't known, and all others belong to this incident, the counts of all cycles stand for it.
+    let uses_totals = known < failed && incident.sections == known;
+    let at_least = if known < failed && !uses_totals { "at least " } else { "" };
+    let occurred = if uses_totals { failed } else { incident.sections };
+    let in_history = run.history.periods.iter().map(|it| it.cycles.saturating_sub(it.inconclusive));
+    let in_history = in_history.fold(0, u32::saturating_add);
+    let compare = |fault: &FaultCounts| {
+        let path = format!("{}/{}", fault.phase, fault.step);
+        if incident.later_faults.contains(&path) || incident.fault.as_ref().is_some_and(|own| *own != path) {
+            return None;
+        }
+        let with = if uses_totals { fault.failed_cycles } else { *incident.with_faults.get(&path)? };
+        let (without, others) = (occurred.saturating_sub(with), in_history.saturating_sub(fault.cycles));
+        let rates = [(with, fault.cycles), (without, others)].map(|(part, all)| f64::from(part) / f64::from(all));
+        let [with, cycles, without, others] = [with, fault.cycles, without, others].map(count);
+        let name = format!("the fault {}", fault.step);
+        let name = name.strip_suffix(" fault").unwrap_or(&name);
+        let text = format!("{at_least}{with} of {cycles} cycles with {name}, and in {without} of {others} without it");
+        (rates[0] > 0.0 && rates[0] >= 2.0 * rates[1]).then_some((rates[0] - rates[1], text))
+    };
+    if let Some((_, text)) =
+        run.history.faults.iter().filter_map(compare).max_by(|one, other| one.0.total_cmp(&other.0))
+    {
+        return text;
+    }
+    let during = incident.fault.as_deref().map(|path| format!(", during the fault {}", run.fault(path).step));
+    format!("{at_least}{} of {}{}", count(occurred), counted(ended.into(), "cycle"), during.unwrap_or_default())
+}
