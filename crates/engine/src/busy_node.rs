@@ -31,6 +31,8 @@ const MAX_OWN: f64 = 1.0 / 3.0;
 /// Shares of a sample for which a pod must wait to explain the shortest and the longest delay. In between, it needs half of the delay.
 const MIN_WAITED: f64 = 0.1;
 const MAX_WAITED: f64 = 0.8;
+/// Time around a stop by its own CPU limit in which a container has no excuse. On a full node, it reaches that limit only now and then.
+const LIMIT_MILLIS: u64 = 120_000;
 /// Time before the end of a container in which its probe has failed, and the delay in seconds that this takes.
 const PROBE_TIME: TimeDelta = TimeDelta::seconds(45);
 const PROBE_DELAY: f64 = 5.0;
@@ -55,7 +57,10 @@ impl Overloads {
         let all = context.observations.monitors.values().map(|observation| &observation.inspections);
         let mut found = Vec::new();
         for ContainerReadings { inspection, readings, .. } in all.clone().flat_map(|it| &it.readings) {
-            for sample in readings.cpu().filter(|sample| is_starved(sample)) {
+            let throttled = readings.cpu().filter(|sample| starvation::is_throttled(sample));
+            let throttled: Vec<i64> = throttled.map(|sample| sample.until).collect();
+            let is_at_limit = |sample: &CpuSample| throttled.iter().any(|at| at.abs_diff(sample.until) <= LIMIT_MILLIS);
+            for sample in readings.cpu().filter(|sample| is_starved(sample) && !is_at_limit(sample)) {
                 let own = workers + all.clone().map(|it| cores_on_full_nodes(it, sample)).sum::<f64>();
                 let time = TimeSpan::from([sample.from, sample.until].map(|at| readings.operator_time(at)));
                 if own * sample.seconds <= MAX_OWN * sample.node_used && !is_stressed(plan, status, time) {
@@ -95,9 +100,9 @@ fn is_node_full(sample: &CpuSample) -> bool {
     sample.node_used > 0.0 && sample.node_idle <= MAX_IDLE * (sample.node_used + sample.node_idle)
 }
 
-/// Returns whether a container has waited longer than it has run, and not for its own limit.
+/// Returns whether a container has waited longer than it has run.
 fn is_starved(sample: &CpuSample) -> bool {
-    is_node_full(sample) && sample.waited > sample.used && !starvation::is_throttled(sample)
+    is_node_full(sample) && sample.waited > sample.used
 }
 
 /// Returns the cores that the pods of a monitor have used during a sample. Any of them on a full node can share that of the sample.

@@ -13,7 +13,7 @@ use soak_api::{
 
 pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
     let mut found = Vec::new();
-    if run.is_judged() {
+    if run.is_judged() && !run.has_ended_early() {
         let mut checks: Vec<&CheckResult> = run.summary.checks.iter().take(MAX_CHECKS).collect();
         // A check that only lacks its baseline is the least concern.
         checks.sort_by_key(|check| check.evidence.mean.is_some() && check.evidence.value.is_none());

@@ -81,6 +81,11 @@ impl<'a> Run<'a> {
         self.summary.verdict.phase.is_final() && self.summary.verdict.phase != RunPhase::Aborted
     }
 
+    /// Returns whether an event has ended the run before its criteria were evaluated, so that its checks lack samples for that reason.
+    fn has_ended_early(&self) -> bool {
+        self.is_judged() && self.summary.incidents.as_ref().is_some_and(|it| !it.are_criteria_evaluated)
+    }
+
     fn monitor(&self, name: &str) -> Option<&'a MonitorRecord> {
         self.summary.monitors.iter().find(|monitor| monitor.name == name)
     }
@@ -161,7 +166,9 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
     let is_system = verdict.blame(run.summary.cycles.completed, BlameReader::Report) == Some(Blame::System);
     let kind = match (&verdict.cause, verdict.phase) {
         _ if verdict.message.is_empty() => return None,
-        (_, RunPhase::Inconclusive) if !has(FindingKind::prevents_success) => FindingKind::Incomplete,
+        (_, RunPhase::Inconclusive) if run.has_ended_early() || !has(FindingKind::prevents_success) => {
+            FindingKind::Incomplete
+        }
         _ if !is_system => return None,
         (Cause::FailedRequests { .. }, _) if !has(|kind| kind == FindingKind::LostRequests) => {
             FindingKind::LostRequests
@@ -175,7 +182,7 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
         id: words::id(kind, &words::name_source(&verdict.cause)),
         kind,
         message: verdict.message.clone(),
-        fix: advice::for_reason(&verdict.reason),
+        fix: if kind.is_gap() { advice::REPEAT.into() } else { advice::for_reason(&verdict.reason) },
         source: verdict.cause.clone(),
         ..Finding::default()
     };

@@ -38,6 +38,11 @@ pub(crate) fn history<'a>(summary: &'a SummaryRecord, sections: &[&CycleRecord])
     Cow::Owned(history)
 }
 
+/// Removes the advice with which older releases have ended the message about a missing recovery. A restart can make it wrong.
+pub(crate) fn without_advice(message: &str) -> &str {
+    message.trim_end_matches("; set a socket timeout, keepalive or TCP_USER_TIMEOUT")
+}
+
 /// Adds the failures that a summary names.
 fn add_summarized(incidents: &mut Incidents, summary: &SummaryRecord) {
     let of_section = [(SectionKind::Setup, &summary.setup), (SectionKind::Cleanup, &summary.cleanup)];

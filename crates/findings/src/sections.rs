@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps,
+    Found, Rank, Role, Run, advice, circumstances, gaps, older,
     words::{self, count, counted, quote},
 };
 use soak_api::{
@@ -112,7 +112,7 @@ fn describe_restart(run: &Run<'_>, incident: &Incident, cause: RestartCause) -> 
     let fault = incident.fault.as_deref().map(|path| words::title(&run.fault(path)));
     let fault = fault.map(|title| format!(" during {title}")).unwrap_or_default();
     let times = if incident.times as usize > incident.pods.len().max(1) {
-        format!("; the run had {} such restarts", count(incident.times))
+        format!(", {} times in all", count(incident.times))
     } else {
         String::new()
     };
@@ -126,9 +126,10 @@ fn lines<'a>(run: &'a Run<'_>, name: Option<&'a str>) -> impl Iterator<Item = &'
 }
 
 fn describe_no_recovery(incident: &Incident) -> String {
+    let message = older::without_advice(&incident.message);
     match incident.sections {
-        0 | 1 => incident.message.clone(),
-        cycles => format!("{}; this happened in {}", incident.message, counted(cycles.into(), "cycle")),
+        0 | 1 => message.to_owned(),
+        cycles => format!("{message}; this happened in {}", counted(cycles.into(), "cycle")),
     }
 }
 

@@ -57,7 +57,9 @@ fn summary(phase: RunPhase, cycle: &CycleRecord, checks: Value) -> SummaryRecord
     };
     (summary.verdict.phase, summary.verdict.reason) = (phase, Reason::CriteriaNotMet);
     (summary.cycles.completed, summary.cycles.succeeded) = (1, (phase == RunPhase::Succeeded).into());
-    add_section(summary.incidents.get_or_insert_default(), cycle);
+    let incidents = summary.incidents.get_or_insert_default();
+    incidents.are_criteria_evaluated = true;
+    add_section(incidents, cycle);
     summary.history.add(cycle);
     summary
 }
@@ -133,6 +135,18 @@ fn aborted_run_keeps_only_certain_findings() {
     let open = json!({"name": "open", "outcome": "Inconclusive", "message": ""});
     let summary = summary(RunPhase::Aborted, &cycle(&[], &[]), json!([slow, open, errors(0)]));
     assert_eq!(find(&summary, &[]).iter().map(|it| &it.id).collect::<Vec<_>>(), ["lost-requests/errors"]);
+}
+
+#[test]
+fn event_that_ends_run_as_inconclusive_is_its_only_gap() {
+    let open = json!({"name": "open", "outcome": "Inconclusive", "message": "no sample"});
+    let mut summary = summary(RunPhase::Inconclusive, &cycle(&[], &[]), json!([open, errors(0)]));
+    summary.verdict.message = "the old image is restored".into();
+    assert_eq!(find(&summary, &[])[0].id, "undecided/open");
+    summary.incidents.as_mut().unwrap().are_criteria_evaluated = false;
+    summary.findings = find(&summary, &[]);
+    assert_eq!(summary.findings.iter().map(|it| it.kind).collect::<Vec<_>>(), [FindingKind::Incomplete]);
+    assert_eq!(headline(&summary, &[], &summary.findings), "The old image is restored.");
 }
 
 #[test]

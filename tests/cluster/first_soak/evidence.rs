@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{PASSWORD, allow_faults, create_secret, directory, events, soak, start_with_roles, workload};
+use super::{PASSWORD, allow_faults, create_secret, directory, events, soak, start_with_roles, verdict, workload};
 use crate::support::{Namespace, Operator, browser, phase, script};
 use soak_api::checkpoint::RunPhase;
 
@@ -86,7 +86,7 @@ async fn log_monitor_follows_restarted_and_replaced_pods() {
     for expected in ["cycle 1: previous log of shop-", "(Error, exit code 2) <==", "restarts: 1", "Normal shop-"] {
         assert!(logs.contains(expected), "{expected}: {logs}");
     }
-    let (_, cause) = soak(&namespace, &["wait", "logs"]);
+    let cause = verdict(&namespace, &["logs"]);
     assert!(
         cause.starts_with("Failed: Pod shop-") && cause.contains("logged “panic: login with [redacted]”"),
         "{cause}"
@@ -111,7 +111,7 @@ async fn report_counts_cycles_with_fault_and_zooms_in_browser() {
         json!({"cycles": 6, "results": {"retention": {"succeeded": 1}}, "phases": [{"name": "p", "steps": steps}]});
     start_with_roles(&namespace, "cause", spec).await;
     let directory = directory(&namespace);
-    let (_, last_line) = soak(&namespace, &["wait", "cause", "--report", directory.to_str().unwrap()]);
+    let last_line = verdict(&namespace, &["cause", "--report", directory.to_str().unwrap()]);
     let cause = "Step p/verify failed in 3 of 3 cycles with the fault, and in 0 of 3 without it: red";
     assert!(last_line.starts_with(&format!("Failed: {cause}")), "{last_line}");
 

@@ -4,8 +4,8 @@ use k8s_openapi::api::apps::v1::Deployment;
 use kube::{Api, api::Patch};
 use serde_json::json;
 
-use super::{allow_faults, apply_all, create_secret, directory, soak, workload};
-use crate::support::{Namespace, Operator, is_running, operator_image, phase, plugin};
+use super::{allow_faults, apply_all, create_secret, directory, soak, verdict, workload};
+use crate::support::{Namespace, Operator, is_running, operator_image, phase};
 use soak_api::checkpoint::RunPhase;
 
 /// Of the two images, only the release has `/bin/etcd`.
@@ -41,7 +41,7 @@ async fn release_that_renames_field_fails_with_its_path() {
     }
     assert_eq!(phase(&namespace.wait_until_finished("shop").await), RunPhase::Failed);
     let report = directory(&namespace).join("report");
-    let (_, verdict) = soak(&namespace, &["wait", "shop", "--report", report.to_str().unwrap()]);
+    let verdict = verdict(&namespace, &["shop", "--report", report.to_str().unwrap()]);
     assert!(
         verdict.contains("responds differently than localhost/busybox:1: GET /items: [].price is missing"),
         "{verdict}"
@@ -66,7 +66,7 @@ async fn restored_image_ends_gate_with_name_of_tool() {
     let deployments = Api::<Deployment>::namespaced(namespace.client.clone(), &namespace.name);
     deployments.patch("shop", &kube::api::PatchParams::default(), &Patch::Strategic(old)).await.unwrap();
     assert_eq!(phase(&namespace.wait_until_finished("shop").await), RunPhase::Inconclusive);
-    let verdict = String::from_utf8(plugin(&namespace, &["wait", "shop"]).stderr).unwrap();
+    let verdict = verdict(&namespace, &["shop"]);
     assert!(verdict.contains("Argo CD has restored the old image"), "{verdict}");
     namespace.delete().await;
 }

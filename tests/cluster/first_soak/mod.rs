@@ -20,6 +20,12 @@ fn soak(namespace: &Namespace, arguments: &[&str]) -> (String, String) {
     (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
 }
 
+/// Waits for a run, and returns the last line of the standard error, which has the verdict.
+fn verdict(namespace: &Namespace, arguments: &[&str]) -> String {
+    let (_, lines) = soak(namespace, &[&["wait"], arguments].concat());
+    lines.lines().last().unwrap_or_default().to_owned()
+}
+
 fn directory(namespace: &Namespace) -> PathBuf {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(&namespace.name);
     fs::create_dir_all(&directory).unwrap();

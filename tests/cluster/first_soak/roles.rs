@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{PASSWORD, allow_faults, apply_all, create_secret, events, soak, workload};
+use super::{PASSWORD, allow_faults, apply_all, create_secret, events, soak, verdict, workload};
 use crate::support::{Namespace, Operator, is_running, operator_image, phase, script, wait_for};
 use soak_api::checkpoint::RunPhase;
 
@@ -22,7 +22,7 @@ async fn generated_soak_has_all_permissions_and_tests_its_faults() {
     let (findings, _) = soak(&namespace, &["doctor", "db"]);
     assert!(findings.contains("The service accounts of the runs have all permissions"), "{findings}");
     let run = namespace.wait_until_finished("db").await;
-    let (_, last_line) = soak(&namespace, &["wait", "db"]);
+    let last_line = verdict(&namespace, &["db"]);
     for text in [&run.status.as_ref().unwrap().message, &last_line] {
         assert!(phase(&run) == RunPhase::Succeeded && text.contains("no work was tested"), "{text}");
     }

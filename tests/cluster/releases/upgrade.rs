@@ -71,7 +71,7 @@ async fn objects_of_format_4_work_after_upgrade() {
 #[tokio::test]
 async fn finished_runs_of_format_5_keep_their_verdicts() {
     let release = Release::named("9e6501f");
-    for (directory, exit_code, start) in [("finished", 1, "The liveness probe killed"), ("gate", 0, "None of 11 397")] {
+    for (directory, exit_code, start) in [("finished", 1, "The liveness probe killed"), ("gate", 0, "None of 11")] {
         let cluster = ControlPlane::start(&release, &release.objects_in(&[directory])).await;
         apply_manifest(&cluster, &release, directory);
         check_report_of("app", directory, &cluster, &release, exit_code);

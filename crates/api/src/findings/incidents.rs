@@ -26,6 +26,9 @@ pub struct Incidents {
     /// First 32 faults that were injected.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultResult>,
+    /// Whether the criteria have decided the verdict. Otherwise, the run is active, or another event has ended it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub are_criteria_evaluated: bool,
     /// Findings and gaps that only the spec shows, such as a fault that was never due.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub from_spec: Vec<Finding>,

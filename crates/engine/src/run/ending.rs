@@ -96,7 +96,8 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
         verdict::evaluate_early(plan, status, context)
     };
     if let Some(verdict::Conclusion { reason, message, cause, from_spec }) = result {
-        status.incidents.get_or_insert_default().from_spec = from_spec;
+        let incidents = status.incidents.get_or_insert_default();
+        (incidents.are_criteria_evaluated, incidents.from_spec) = (true, from_spec);
         terminate_for(cause, status, reason, &message, context);
     }
 }

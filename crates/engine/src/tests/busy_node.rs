@@ -38,6 +38,8 @@ struct Shop {
     readings: Readings,
     /// Samples of the pod in some seconds of the run. It is calm in the others.
     busy: (Range<i64>, Cpu),
+    /// Second of a sample in which its limit has stopped the pod.
+    throttled_at: Option<i64>,
     /// Second at which the container ends, and the reason.
     restart: Option<(i64, RestartCause)>,
 }
@@ -59,7 +61,14 @@ impl Shop {
             "monitors": [{"name": "pods", "podLeaks": {}}, {"name": "health", "podHealth": {"policy": "FailCycle"}}],
             "criteria": {"checks": [{"name": "latency", "metric": "loads.shop.latency", "statistic": "P99", "max": "1s"}]},
         }));
-        Self { started_at: world.now, world, readings: Readings::default(), busy: (busy, cpu), restart: None }
+        Self {
+            started_at: world.now,
+            world,
+            readings: Readings::default(),
+            busy: (busy, cpu),
+            throttled_at: None,
+            restart: None,
+        }
     }
 
     /// Returns a run whose requests take three seconds for a minute.
@@ -74,6 +83,7 @@ impl Shop {
         if second % 5 == 0 {
             let Cpu { used, waited, throttled, node_used } =
                 if self.busy.0.contains(&second) { self.busy.1 } else { CALM };
+            let throttled = if self.throttled_at == Some(second) { 4.0 } else { throttled };
             let node_idle = if node_used > 0.0 { 10.0 - node_used } else { 0.0 };
             let time = CpuSample { from: until - 5_000, until, seconds: 5.0, ..CpuSample::default() };
             self.readings.add_cpu(CpuSample { used, waited, throttled, node_used, node_idle, ..time });
@@ -161,6 +171,7 @@ fn overload_at_another_time_or_by_the_run_itself_excuses_nothing() {
         ("later", Shop::slow(&[serve()], 105..150, STARVED)),
         ("briefly", Shop::slow(&[serve()], 40..60, STARVED)),
         ("workers", own_load),
+        ("limit", Shop { throttled_at: Some(60), ..Shop::slow(&[serve()], 35..105, STARVED) }),
         ("stress", Shop::slow(&[stress, serve()], 35..105, STARVED)),
     ] {
         assert_eq!(shop.judge().0, RunPhase::Failed, "{name}");
@@ -192,6 +203,15 @@ fn only_kill_by_probe_is_excused() {
         let shop = Shop { restart: Some((90, cause)), ..Shop::new(&[serve()], 35..105, cpu) };
         assert_eq!(shop.judge(), expected, "{cause:?}");
     }
+}
+
+#[test]
+fn finding_names_peers_as_soon_as_its_fault_has_ended() {
+    let stall = fault("stall", json!({"network": {"outgoing": true, "connections": "Stall"}}));
+    let mut shop =
+        Shop { restart: Some((31, RestartCause::LivenessProbe)), ..Shop::new(&[stall, serve()], 0..0, CALM) };
+    let status = shop.run_until(|status| status.findings.iter().any(|it| it.message.ends_with("a stall of db:5432")));
+    assert!(shop.world.now - shop.started_at < TimeDelta::seconds(55) && status.cycles.completed == 0);
 }
 
 #[test]

@@ -76,7 +76,9 @@ fn count_events(status: &RunState) -> impl PartialEq + use<> {
     let ends = (section.is_some_and(|it| it.outcome.is_some()), status.termination.as_ref().map(|it| it.at));
     let fired = status.monitors().iter().map(|monitor| u64::from(monitor.fired)).sum::<u64>();
     let restarts = status.monitors().iter().flat_map(|it| &it.restarts).map(|restart| restart.seen_at).max();
-    (sections, ends, steps.filter(|step| step.state == StepState::Failed).count(), fired, restarts)
+    // A finding about an alert names the peers of a fault, which only its result has.
+    let ended = steps.filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
+    (sections, ends, ended.count(), fired, restarts)
 }
 
 /// Returns the findings and gaps of a run that is about to end with a verdict.
@@ -88,7 +90,8 @@ pub(super) fn find(
     context: &Context<'_>,
 ) -> Vec<Finding> {
     let mut summary = summarize(plan, status, verdict, context);
-    summary.incidents.get_or_insert_default().from_spec = from_spec.to_vec();
+    let incidents = summary.incidents.get_or_insert_default();
+    (incidents.are_criteria_evaluated, incidents.from_spec) = (true, from_spec.to_vec());
     soak_findings::find(&summary, &[])
 }
 

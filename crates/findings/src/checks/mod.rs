@@ -10,7 +10,7 @@ use chrono::{DateTime, Utc};
 use crate::{Found, Rank, Role, Run, advice, circumstances, words};
 use soak_api::{
     MetricName, RequestFigure,
-    checkpoint::{Cause, CheckResult, Evidence, Outcome},
+    checkpoint::{Cause, CheckResult, Evidence, Outcome, RunPhase},
     findings::{Finding, FindingKind},
     format,
     records::WORKING_SET,
@@ -24,7 +24,9 @@ pub(crate) use leaks::residues;
 
 pub(crate) fn find<'a>(run: &'a Run<'_>) -> impl Iterator<Item = Found> + 'a {
     let failed = run.summary.checks.iter().take(MAX_CHECKS).filter(|check| check.status.outcome == Outcome::Failed);
-    let certain = failed.filter(|check| run.is_judged() || is_certain(&check.evidence));
+    // An event that makes a run inconclusive has also spoiled its figures.
+    let is_valid = run.summary.verdict.phase != RunPhase::Inconclusive;
+    let certain = failed.filter(move |check| is_valid && (run.is_judged() || is_certain(&check.evidence)));
     certain.flat_map(|check| {
         if check.evidence.leak.is_some() { leaks::describe(run, check) } else { vec![describe(run, check)] }
     })
