@@ -167,15 +167,12 @@ fn overload_at_another_time_or_by_the_run_itself_excuses_nothing() {
     let mut own_load = Shop::slow(&[serve()], 35..105, STARVED);
     own_load.world.edit_tick = |tick| tick.cpu = 1_500;
     let stress = fault("stress", json!({"stress": {"scope": "Node", "cpuWorkers": 2}, "duration": "110s"}));
-    for (name, shop) in [
-        ("later", Shop::slow(&[serve()], 105..150, STARVED)),
-        ("briefly", Shop::slow(&[serve()], 40..60, STARVED)),
-        ("workers", own_load),
-        ("limit", Shop { throttled_at: Some(60), ..Shop::slow(&[serve()], 35..105, STARVED) }),
-        ("stress", Shop::slow(&[stress, serve()], 35..105, STARVED)),
-    ] {
-        assert_eq!(shop.judge().0, RunPhase::Failed, "{name}");
-    }
+    let check = |name: &str, shop: Shop| assert_eq!(shop.judge().0, RunPhase::Failed, "{name}");
+    check("later", Shop::slow(&[serve()], 105..150, STARVED));
+    check("briefly", Shop::slow(&[serve()], 40..60, STARVED));
+    check("workers", own_load);
+    check("limit", Shop { throttled_at: Some(60), ..Shop::slow(&[serve()], 35..105, STARVED) });
+    check("stress", Shop::slow(&[stress, serve()], 35..105, STARVED));
 }
 
 #[test]
