@@ -14,7 +14,7 @@ use soak_api::{
     checkpoint::{
         Alert, Alerts, Cause, CpuSample, Failure, OutputValue, SectionKind, SectionStatus, StepState, StepStatus,
     },
-    findings::{Restart, RestartCause},
+    findings::{Finding, Restart, RestartCause},
     spec::{monitor::AlertPolicy, step::InjectStep},
     text,
 };
@@ -36,8 +36,6 @@ const LIMIT_MILLIS: u64 = 120_000;
 /// Time before the end of a container in which its probe has failed, and the delay in seconds that this takes.
 const PROBE_TIME: TimeDelta = TimeDelta::seconds(45);
 const PROBE_DELAY: f64 = 5.0;
-/// Longest time for which the kubelet delays a restart, and then reports it.
-const BACK_OFF: TimeDelta = TimeDelta::minutes(6);
 
 /// Samples in which other programs have starved the inspected pods. They cover about ten minutes.
 #[derive(Debug, Default)]
@@ -136,7 +134,23 @@ fn is_stressed(plan: &Plan, status: &RunState, time: TimeSpan) -> bool {
 pub(crate) fn explains_alert(alerts: &Alerts, alert: &Alert) -> bool {
     let monitors = alerts.monitors.iter().filter(|monitor| monitor.name == alert.monitor);
     let restarts = monitors.flat_map(|monitor| &monitor.restarts).filter(|restart| restart.pod == alert.subject);
-    are_all_excused(restarts.filter(|it| alert.since - it.at <= BACK_OFF).map(|restart| restart.is_node_busy))
+    are_all_excused(restarts.filter(|it| alert.since - it.at <= Restart::BACK_OFF).map(|restart| restart.is_node_busy))
+}
+
+/// Returns the gap for an alert that would have failed the run, unless an inconclusive cycle already has such a gap.
+pub(crate) fn find_gap_outside_of_cycles(status: &RunState) -> Option<Finding> {
+    if status.incidents.iter().flat_map(|it| &it.failures).any(|incident| incident.is_node_busy) {
+        return None;
+    }
+    let alerts = status.alerts.as_ref()?;
+    let mut fired = alerts.items.iter().filter(|it| it.policy == AlertPolicy::FailRun && it.fired_at.is_some());
+    let alert = fired.find(|alert| explains_alert(alerts, alert))?;
+    Some(soak_findings::excuse(Finding {
+        message: format!("a probe killed pod {}", alert.subject),
+        first_at: Some(alert.since),
+        source: Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() },
+        ..Finding::default()
+    }))
 }
 
 fn explains_step(status: &RunState, step: &StepStatus) -> bool {

@@ -12,7 +12,8 @@ pub(crate) const BUSY_NODE: &str =
     "repeat the run on a node with free processors, or raise the CPU requests of the pods";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
 pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with init --duration";
-pub(crate) const REPEAT: &str = "remove the cause, and repeat the run";
+/// Fix for a gap whose message names its cause.
+pub const REPEAT: &str = "remove the cause, and repeat the run";
 pub(crate) const FIX_FIRST: &str = "fix that finding, and repeat the run";
 pub(crate) const UNPROVEN: &str = "repeat only this fault in a longer run, and watch whether the resource levels off";
 pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its growth in a longer run";

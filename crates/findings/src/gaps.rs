@@ -33,22 +33,22 @@ fn gap(kind: FindingKind, subject: &str, message: String, fix: &str) -> Finding 
 }
 
 /// Turns a symptom that the node has caused into a gap.
-pub(crate) fn busy_node(symptom: Finding) -> Found {
+pub fn excuse(symptom: Finding) -> Finding {
     let message =
         format!("other programs overloaded the node and starved the pods, so this proves nothing: {}", symptom.message);
-    let finding = Finding {
+    Finding {
         during: symptom.during,
         first_at: symptom.first_at,
         source: symptom.source,
         ..gap(FindingKind::BusyNode, "cpu", message, advice::BUSY_NODE)
-    };
-    Found::new(finding, Rank::Check)
+    }
 }
 
 fn undecided(CheckResult { status, evidence }: &CheckResult) -> Found {
     let source = Cause::Check { check: status.name.clone() };
     if evidence.is_node_busy {
-        return busy_node(Finding { message: status.message.clone(), source, ..Finding::default() });
+        let symptom = Finding { message: status.message.clone(), source, ..Finding::default() };
+        return Found::new(excuse(symptom), Rank::Check);
     }
     if evidence.leak.is_some() {
         let finding = gap(FindingKind::Undecided, &status.name, status.message.clone(), advice::OPEN_LEAK);

@@ -23,8 +23,6 @@ const MAX_PODS: usize = 8;
 const BEFORE_RESTART: TimeDelta = TimeDelta::seconds(60);
 /// Time for which the alert about a restart fires.
 const RESTART_ALERT: TimeDelta = TimeDelta::seconds(70);
-/// Longest time for which the kubelet delays a restart, and then reports it.
-const BACK_OFF: TimeDelta = TimeDelta::minutes(6);
 /// Time after a fault in which its failures can show.
 const AFTERMATH: TimeDelta = TimeDelta::seconds(10);
 
@@ -143,7 +141,7 @@ impl<'a> Section<'a> {
             let (kind, time) = (self.kind_of(alert), TimeRange { from: alert.since, until: alert.fired_at });
             let is_of_pod = matches!(kind, Some(MonitorKind::PodHealth | MonitorKind::PodLogs));
             let pod = is_of_pod.then_some(alert.subject.as_str());
-            if kind == Some(MonitorKind::PodHealth) && self.find_restart(pod, time, BACK_OFF).is_some() {
+            if kind == Some(MonitorKind::PodHealth) && self.find_restart(pod, time, Restart::BACK_OFF).is_some() {
                 continue;
             }
             let subject = if alert.subject.is_empty() { String::new() } else { format!(" ({})", alert.subject) };
@@ -185,7 +183,7 @@ impl<'a> Section<'a> {
                 source: Cause::Step { phase: phase.name.clone(), step: step.name.clone() },
                 reason: step.reason.clone(),
                 message: message.clone(),
-                follows: self.find_restart(None, time, if unready > Some(0.0) { BACK_OFF } else { TimeDelta::zero() }),
+                follows: self.find_restart(None, time, if unready > Some(0.0) { Restart::BACK_OFF } else { TimeDelta::zero() }),
                 is_node_busy: step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true)),
                 fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
                 ..Incident::default()

@@ -30,7 +30,8 @@ use soak_api::{
     text,
 };
 
-pub use advice::describe_fix;
+pub use advice::{REPEAT, describe_fix};
+pub use gaps::excuse;
 pub use headline::headline;
 pub use incidents::add_section;
 
@@ -182,7 +183,7 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
         id: words::id(kind, &words::name_source(&verdict.cause)),
         kind,
         message: verdict.message.clone(),
-        fix: if kind.is_gap() { advice::REPEAT.into() } else { advice::for_reason(&verdict.reason) },
+        fix: if kind.is_gap() { REPEAT.into() } else { advice::for_reason(&verdict.reason) },
         source: verdict.cause.clone(),
         ..Finding::default()
     };

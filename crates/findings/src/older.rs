@@ -21,6 +21,7 @@ pub(crate) fn incidents<'a>(summary: &'a SummaryRecord, sections: &[&CycleRecord
         add_section(&mut incidents, record);
     }
     if sections.is_empty() {
+        incidents.faults = summary.incidents.iter().flat_map(|it| it.faults.clone()).collect();
         add_summarized(&mut incidents, summary);
     }
     Cow::Owned(incidents)
@@ -36,11 +37,6 @@ pub(crate) fn history<'a>(summary: &'a SummaryRecord, sections: &[&CycleRecord])
         history.add(cycle);
     }
     Cow::Owned(history)
-}
-
-/// Removes the advice with which older releases have ended the message about a missing recovery. A restart can make it wrong.
-pub(crate) fn without_advice(message: &str) -> &str {
-    message.trim_end_matches("; set a socket timeout, keepalive or TCP_USER_TIMEOUT")
 }
 
 /// Adds the failures that a summary names.

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps, older,
+    Found, Rank, Role, Run, advice, circumstances, gaps,
     words::{self, count, counted, quote},
 };
 use soak_api::{
@@ -11,6 +11,7 @@ use soak_api::{
     checkpoint::{Cause, SectionKind},
     findings::{Finding, FindingKind, Incident, IncidentKind, RestartCause},
     records::{FaultCounts, MatchedLine},
+    renames::without_advice,
 };
 
 /// Time before the end of a container in which a line can tell its reason.
@@ -54,7 +55,7 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
     if incident.is_node_busy {
         // A back-off after these kills is part of the gap, but the engine alone excuses the requests of a check.
         let role = if let Role::Restart(cause, _) = role { Role::Restart(cause, Vec::new()) } else { Role::None };
-        return Found { role, ..gaps::busy_node(finding) };
+        return Found { finding: gaps::excuse(finding), rank: Rank::Check, role };
     }
     Found { finding, rank: rank(run, incident), role: incident.follows.map_or(role, Role::After) }
 }
@@ -126,7 +127,7 @@ fn lines<'a>(run: &'a Run<'_>, name: Option<&'a str>) -> impl Iterator<Item = &'
 }
 
 fn describe_no_recovery(incident: &Incident) -> String {
-    let message = older::without_advice(&incident.message);
+    let message = without_advice(&incident.message);
     match incident.sections {
         0 | 1 => message.to_owned(),
         cycles => format!("{message}; this happened in {}", counted(cycles.into(), "cycle")),

@@ -4,8 +4,10 @@ use std::io::{BufWriter, Read};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use serde::Deserialize;
 
 use super::{Inspection, LoadStatus, RunState};
+use crate::renames::Shortfalls;
 
 /// Highest version of a checkpoint that this release can read.
 pub const LATEST_VERSION: u32 = 4;
@@ -106,7 +108,13 @@ pub(crate) fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
         return Err(CheckpointError::Newer(checkpoint.to_owned()));
     }
     let bytes = STANDARD.decode(state).map_err(|_| CheckpointError::Unreadable)?;
-    let state = DeflateDecoder::new(&*bytes).take(MAX_STATE_BYTES);
-    let mut state = serde_json::Deserializer::from_reader(std::io::BufReader::new(state));
-    RunState::deserialize(&mut state).map_err(|_| CheckpointError::Unreadable)
+    let open = || {
+        let json = DeflateDecoder::new(&*bytes).take(MAX_STATE_BYTES);
+        serde_json::Deserializer::from_reader(std::io::BufReader::new(json))
+    };
+    let mut state = RunState::deserialize(&mut open()).map_err(|_| CheckpointError::Unreadable)?;
+    if state.incidents.is_none() && state.cycles.completed > 0 {
+        Shortfalls::deserialize(&mut open()).map_err(|_| CheckpointError::Unreadable)?.add_to(&mut state);
+    }
+    Ok(state)
 }

@@ -62,6 +62,8 @@ pub struct Restart {
 impl Restart {
     /// Maximum number of restarts that a monitor keeps.
     pub const MAX: usize = 16;
+    /// Longest time for which the kubelet delays a restart, and then reports it.
+    pub const BACK_OFF: TimeDelta = TimeDelta::minutes(6);
 }
 
 /// All that is known about the end of a container.

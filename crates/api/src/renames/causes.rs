@@ -1,4 +1,4 @@
-//! Causes in data of formats 1 to 3, which stored only messages. [`read_message`] is the only code that takes a message of the operator apart.
+//! Causes in data of formats 1 to 3, which stored only messages. This is the only code that takes a message of the operator apart.
 //!
 //! Each type gets its cause when it is deserialized, in the same way as in [`read`](super::read). The patterns here are those of the released
 //! messages, so they never change.
@@ -36,6 +36,11 @@ fn read_message(text: &str) -> Option<Failure> {
         _ => Cause::Other,
     };
     Some(Failure { reason, message: message.into(), cause: cause.into(), ..Failure::default() })
+}
+
+/// Removes the advice with which releases up to format 5 have ended the message about a missing recovery. A restart can make it wrong.
+pub fn without_advice(message: &str) -> &str {
+    message.trim_end_matches("; set a socket timeout, keepalive or TCP_USER_TIMEOUT")
 }
 
 fn cause_of(reason: &Reason, message: &str) -> Cause {

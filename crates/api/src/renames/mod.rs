@@ -13,6 +13,7 @@ mod digest;
 mod expressions;
 mod read;
 mod rule;
+mod shortfalls;
 pub mod table;
 #[cfg(test)]
 mod tests;
@@ -20,10 +21,12 @@ mod upgrade;
 
 use serde_json::Value;
 
+pub use causes::without_advice;
 pub use command_line::{Program, upgrade_arguments, variable};
 pub use digest::is_earlier_digest;
 pub use read::{Upgradable, parse};
 pub use rule::{Conversion, Field, Names, Rule, Segment, Shape, segments};
+pub(crate) use shortfalls::Shortfalls;
 pub use upgrade::{Edit, Rename, is_left_for_later, upgrade};
 
 /// Translates the spec and the status of an object of `soak.dev`. Returns the old names in its spec.

@@ -55,12 +55,16 @@ fn fault(name: &str, fields: Value) -> Value {
 
 impl Shop {
     fn new(steps: &[Value], busy: Range<i64>, cpu: Cpu) -> Self {
-        let world = World::new(json!({
+        Self::with(json!({"phases": [{"name": "work", "steps": steps}]}), busy, cpu)
+    }
+
+    fn with(fields: Value, busy: Range<i64>, cpu: Cpu) -> Self {
+        let spec = json!({
             "loads": [{"name": "shop", "rate": RATE, "http": {"requests": [{"name": "home", "url": "http://shop/"}]}}],
-            "phases": [{"name": "work", "steps": steps}],
             "monitors": [{"name": "pods", "podLeaks": {}}, {"name": "health", "podHealth": {"policy": "FailCycle"}}],
             "criteria": {"checks": [{"name": "latency", "metric": "loads.shop.latency", "statistic": "P99", "max": "1s"}]},
-        }));
+        });
+        let world = World::new(world::merge(spec, fields));
         Self {
             started_at: world.now,
             world,
@@ -200,6 +204,18 @@ fn only_kill_by_probe_is_excused() {
         let shop = Shop { restart: Some((90, cause)), ..Shop::new(&[serve()], 35..105, cpu) };
         assert_eq!(shop.judge(), expected, "{cause:?}");
     }
+}
+
+#[test]
+fn excused_kill_between_cycles_prevents_success() {
+    let health = json!({"name": "health", "podHealth": {"policy": "FailRun"}});
+    let fields = json!({
+        "setup": [serve()],
+        "phases": [{"name": "work", "steps": [serve()]}],
+        "monitors": [{"name": "pods", "podLeaks": {}}, health],
+    });
+    let shop = Shop { restart: Some((90, RestartCause::LivenessProbe)), ..Shop::with(fields, 35..105, STARVED) };
+    assert_eq!(shop.judge(), EXCUSED);
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Gaps that only the spec shows, because it says what the run had to test. One finding is among them: a load that nothing judges.
 
-use crate::{faults, loads, monitor, signals};
+use crate::{busy_node, faults, loads, monitor, signals};
 use soak_api::{
     RunState,
     checkpoint::Cause,
     findings::{Finding, FindingKind},
     records::{NO_WORK, only_watches},
 };
-use soak_findings::words;
+use soak_findings::{REPEAT, words};
 use soak_plan::Plan;
 
 /// Maximum number of faults and of monitors that are named.
@@ -21,12 +21,13 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
         let finding = new(FindingKind::LostRequests, &load, message, fix);
         all.push(Finding { source: Cause::FailedRequests { load }, ..finding });
     }
+    all.extend(busy_node::find_gap_outside_of_cycles(status));
     if let Some(message) = signals::describe_worst(status) {
         let fix = "set podLeaks.forceCollections to false, or start Node.js with --inspect";
         all.push(Finding { source: Cause::Signal, ..new(FindingKind::Incomplete, "signal", message, fix) });
     }
     if let Some(gap) = monitor::longest_gap(plan, status) {
-        all.push(new(kind(gap.is_long), "monitors", gap.message, "remove the cause, and repeat the run"));
+        all.push(new(kind(gap.is_long), "monitors", gap.message, REPEAT));
     }
     for name in monitor::without_samples(plan, status).into_iter().take(MAX_NAMED) {
         let message = format!("the monitor {name} had no sample");
@@ -39,7 +40,7 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
     }
     all.extend(find_fault_gaps(plan, status));
     for loads::Note { load, message, .. } in loads::notes(plan, status).into_iter().filter(|it| it.prevents_success) {
-        let gap = new(kind(true), &format!("load/{load}"), message, "remove the cause, and repeat the run");
+        let gap = new(kind(true), &format!("load/{load}"), message, REPEAT);
         all.push(Finding { source: Cause::Load { load }, ..gap });
     }
     if tests_no_work(plan) {
