@@ -166,7 +166,7 @@ pub(crate) fn count_tested(plan: &Plan, cycle: &SectionStatus, status: &mut RunS
             let name = format!("{}/{}", phase.name, step.name);
             let is_repaired = |it: &StepPlan| it.path == step.name && it.repair == Some(RepairRole::Fault);
             if step.reason == Reason::NotRecovered && phase_plan.steps.iter().any(is_repaired) {
-                status.unrecovered_faults.insert(name.clone());
+                status.settled_faults.insert(name.clone());
             }
             let count = status.tested_faults.entry(name).or_default();
             *count = count.saturating_add(is_tested.into());

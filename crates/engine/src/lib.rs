@@ -27,7 +27,7 @@ mod verdict;
 mod tests;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use soak_api::{
     Backoff, Condition, ConditionStatus, Reason, RunState, SoakRun,
@@ -236,8 +236,8 @@ pub(crate) struct SectionContext<'a> {
     pub scope: &'a Scope,
     pub roles: &'a BTreeMap<String, String>,
     pub monitors: &'a [MonitorPlan],
-    /// Faults that are not repeated, by `PHASE/STEP`.
-    pub unrecovered_faults: &'a BTreeSet<String>,
+    /// Faults of the current phase that are skipped or repeated.
+    pub changes: run::phase::adaptive::Changes,
     /// Whether the phase uses `scope`.
     pub evaluates_expressions: bool,
     /// Failure for which the section must stop.

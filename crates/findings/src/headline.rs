@@ -6,7 +6,7 @@ use crate::{
 };
 use soak_api::{
     MetricName, Reason, RequestFigure,
-    checkpoint::{Outcome, RunPhase, SectionKind},
+    checkpoint::{Outcome, RunPhase, SectionKind, SmallestLeak},
     findings::Finding,
     format,
     records::{CycleRecord, NO_WORK, SummaryRecord, only_watches},
@@ -116,8 +116,15 @@ fn describe_requests(run: &Run<'_>) -> Option<String> {
 
 fn describe_leaks(run: &Run<'_>) -> Option<String> {
     let succeeded = run.summary.checks.iter().filter(|check| check.status.outcome == Outcome::Succeeded);
-    let hours = succeeded.filter_map(|check| check.evidence.leak.as_ref()?.clean_hours).reduce(f64::min)?;
-    Some(format!("no leak showed within {}", format::forecast(hours)))
+    let leaks = succeeded.filter_map(|check| check.evidence.leak.as_ref());
+    let time = format::forecast(leaks.clone().filter_map(|leak| leak.clean_hours).reduce(f64::min)?);
+    let smallest = leaks.filter_map(|leak| leak.smallest_leak.as_ref());
+    Some(match smallest.max_by(|one, other| one.per_hour.total_cmp(&other.per_hour)) {
+        Some(SmallestLeak { resource, per_hour }) => {
+            format!("no leak of {} per hour or more showed within {time}", resource.describe_amount(*per_hour))
+        }
+        None => format!("no leak showed within {time}"),
+    })
 }
 
 fn describe_counts(run: &Run<'_>) -> String {

@@ -183,7 +183,11 @@ impl<'a> Section<'a> {
                 source: Cause::Step { phase: phase.name.clone(), step: step.name.clone() },
                 reason: step.reason.clone(),
                 message: message.clone(),
-                follows: self.find_restart(None, time, if unready > Some(0.0) { Restart::BACK_OFF } else { TimeDelta::zero() }),
+                follows: self.find_restart(
+                    None,
+                    time,
+                    if unready > Some(0.0) { Restart::BACK_OFF } else { TimeDelta::zero() },
+                ),
                 is_node_busy: step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true)),
                 fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
                 ..Incident::default()

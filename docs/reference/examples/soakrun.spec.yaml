@@ -70,6 +70,7 @@ spec:
         - name: users
           pod: {image: "registry.example/load:1", args: ["${params.users}"]}
     - name: outage
+      faultPolicy: Adaptive
       onNotRecovered: {replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}}
       steps:
         - name: stall

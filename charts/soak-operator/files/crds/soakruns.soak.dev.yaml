@@ -5086,6 +5086,13 @@ spec:
                 items:
                   description: Phase of a cycle. Its steps run in order.
                   properties:
+                    faultPolicy:
+                      description: How often the faults of a phase occur.
+                      enum:
+                      - Fixed
+                      - Adaptive
+                      nullable: true
+                      type: string
                     finally:
                       description: Whether the phase runs at the end of each cycle, even if an earlier phase failed, the cycle timed out or the run was aborted. A failed step doesn't prevent the next ones. These phases must be the last ones. `cleanupTimeout` limits their total duration.
                       type: boolean

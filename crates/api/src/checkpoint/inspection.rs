@@ -368,7 +368,19 @@ pub struct LeakEvidence {
     pub judged_faults: Vec<String>,
     /// Longest time for which a container was inspected. Only set if nothing leaks.
     pub clean_hours: Option<f64>,
+    /// Slowest growth of the heap, or else of the memory, that would have been a leak. Only set if nothing leaks.
+    pub smallest_leak: Option<SmallestLeak>,
     /// Clauses about resources and pods that a successful check hasn't judged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
+}
+
+/// Slowest growth that a run could have found.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SmallestLeak {
+    /// Name of the resource, such as `heap`.
+    pub resource: Resource,
+    /// Growth in bytes per hour.
+    pub per_hour: f64,
 }

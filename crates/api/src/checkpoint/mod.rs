@@ -48,7 +48,9 @@ pub use check::{
 pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluster};
 pub use cpu::{CpuCost, CpuProfile, CpuSample, FunctionTime, IdleCpu, IdleState, PhaseCpu, Starvation};
 pub use encoding::{CheckpointError, LATEST_VERSION};
-pub use inspection::{Frame, Gap, GapCause, Inspection, LeakEvidence, Resource, ResourceSeries, Runtime, Site, Track};
+pub use inspection::{
+    Frame, Gap, GapCause, Inspection, LeakEvidence, Resource, ResourceSeries, Runtime, Site, SmallestLeak, Track,
+};
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };
@@ -344,9 +346,9 @@ pub struct RunState {
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
-    /// Faults whose targets were replaced because a load didn't recover, by `PHASE/STEP`. Later cycles skip them.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub unrecovered_faults: BTreeSet<String>,
+    /// Faults that later cycles skip, by `PHASE/STEP`: those whose targets were replaced, and adaptive ones that would show nothing new.
+    #[serde(rename = "unrecoveredFaults", skip_serializing_if = "BTreeSet::is_empty")]
+    pub settled_faults: BTreeSet<String>,
     /// Copy of `spec.criteria.notTested`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,

@@ -19,8 +19,10 @@ pub struct Residues {
     pub ledgers: Vec<Ledger>,
     /// Faults that one container has had often enough for a judgment, as `PHASE/STEP`.
     pub judged: BTreeSet<String>,
-    /// Container that already leaked when the first fault started, as it was then.
+    /// Container that already leaked when the first fault started, or the first adaptive one that breaks connections, as it was then.
     pub early_leak: Option<Inspection>,
+    /// Longest time for which a container was inspected before the first adaptive fault that breaks connections. Unset until that starts.
+    pub unbroken_hours: Option<f64>,
     /// Time until which the verdict waits for the pods to release what the faults have left.
     pub calm_until: Option<DateTime<Utc>>,
     /// Places at which pods waited when a load last failed to recover.
@@ -51,6 +53,9 @@ pub struct EndedFault {
     pub clients: Option<f64>,
     /// Whether the fault is a burst of requests, which fills each pool.
     pub is_burst: bool,
+    /// Whether it is repeated while it leaves something, so that one occurrence can clear it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_adaptive: bool,
 }
 
 impl EndedFault {
@@ -136,6 +141,9 @@ pub struct Residue {
     pub released: f64,
     /// Whether another fault has cleared one of the rises.
     pub was_cleared: bool,
+    /// Whether it was proven before a fault broke the connections, so that later changes don't count.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_settled: bool,
     /// Time since which the container keeps a rise. Unset after another fault has cleared it.
     pub kept_since: Option<i64>,
     /// Time for which the container has kept it.

@@ -179,9 +179,19 @@ pub struct Repetitions {
     pub started_at: Option<DateTime<Utc>>,
     /// Longest time from a fault to the recovery, or to the end of its attempt if the recovery is unknown.
     pub longest_seconds: f64,
+    /// Whether the fault is repeated because it has left something.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_adaptive: bool,
     /// Combined outputs of the faults.
     #[schemars(schema_with = "outputs_schema")]
     pub outputs: BTreeMap<String, OutputValue>,
+}
+
+impl Repetitions {
+    /// Returns the number of the faults.
+    pub fn count(&self) -> i64 {
+        if let Some(OutputValue::Integer(count)) = self.outputs.get(InjectStep::INJECTIONS) { *count } else { 0 }
+    }
 }
 
 /// Data for the record from a pod that is deleted before the record is stored.
@@ -277,6 +287,11 @@ pub struct StepStatus {
 }
 
 impl StepStatus {
+    /// Returns the number of faults that a repeated step has had before its current attempt.
+    pub fn earlier_faults(&self) -> i64 {
+        self.repetitions.as_deref().map_or(0, Repetitions::count)
+    }
+
     /// Returns the fault that the step has injected.
     pub fn fault(&self) -> Option<StepFault> {
         StepFault::from_outputs(&self.outputs)

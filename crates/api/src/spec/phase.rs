@@ -138,10 +138,22 @@ pub struct Phase {
     /// Repair after a load has not recovered from the fault of an `inject` step. With it, the phase continues after such a step has
     /// failed, and later cycles skip a fault from which the load has not recovered. The cycle still fails.
     pub on_not_recovered: Option<Box<Repair>>,
+    /// How often the fault of an `inject` step occurs. Defaults to `Fixed`.
+    pub fault_policy: Option<FaultPolicy>,
     /// Steps of the phase, which run in order.
     #[schemars(length(min = 1, max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub steps: Vec<Step>,
+}
+
+/// How often the faults of a phase occur.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum FaultPolicy {
+    /// Each fault occurs once in each cycle.
+    Fixed,
+    /// The first occurrence of a fault is repeated at once while it leaves something that `podLeaks.residues` measures, up to four times in
+    /// all. A fault that has caused a finding, or that has no peers, is skipped from then on. Not for faults in the background or in groups.
+    Adaptive,
 }
 
 /// Repair of a system that doesn't recover by itself.

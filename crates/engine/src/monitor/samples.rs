@@ -15,6 +15,7 @@ use soak_api::{
 use soak_plan::{
     Observations, Plan,
     monitor::{MonitorObservation, MonitorPlan, PodSeries},
+    run::PhasePlan,
 };
 
 /// Number of buckets for the samples of a monitor in the status.
@@ -23,7 +24,12 @@ pub const STATUS_BUCKETS: usize = 24;
 const STATUS_INSPECTIONS: usize = 2;
 
 /// Returns the variable `monitors` of `when` and `assert`, with a summary of the samples since the start of the run.
-pub(crate) fn variable(plan: &Plan, status: &RunState, observations: &Observations) -> Value {
+pub(crate) fn variable(
+    plan: &Plan,
+    phase: Option<&PhasePlan>,
+    status: &RunState,
+    observations: &Observations,
+) -> Value {
     let summarize = |monitor: &MonitorPlan| {
         let fired = status.monitors().iter().find(|it| it.name == monitor.name).map_or(0, |it| it.fired);
         let (series, _) = samples(monitor, status, &observations.monitors);
@@ -33,6 +39,11 @@ pub(crate) fn variable(plan: &Plan, status: &RunState, observations: &Observatio
             // A cast would turn 0.1 into 0.10000000149.
             let [min, mean, max] = [min, mean, max].map(|it| it.to_string().parse::<f64>().ok());
             summary = json!({"samples": count, "minimum": min, "mean": mean, "maximum": max, "alerts": fired});
+        }
+        // The count takes long, and a phase needs its variables in each decision.
+        if phase.is_none_or(|phase| phase.conditions().any(|condition| monitor.is_read_by(condition))) {
+            summary["suspects"] =
+                leaks::calm_end::count_suspects(monitor, status, observations.monitors.get(&monitor.name)).into();
         }
         (monitor.name.clone(), summary)
     };

@@ -234,7 +234,11 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     }
     checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
     checks::release::versions::advance(plan, status, context);
-    leaks::residues::advance(plan, status, context);
+    if leaks::residues::advance(plan, status, context) {
+        // The cycle of an adaptive fault can be the only one, so its end would be late.
+        status.checks.get_or_insert_default();
+        checks::update_results(plan, status, context);
+    }
     context.prolongs_pause = checks::cpu::spin::prolongs_pause(plan, status, context);
     if status.current_section.is_some() {
         check_active_deadline(plan, status, context);

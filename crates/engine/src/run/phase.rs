@@ -1,5 +1,6 @@
 //! Execution of a phase: groups of steps in order, with the timeout and retries of the phase.
 
+pub(crate) mod adaptive;
 mod repetition;
 mod timeout;
 
@@ -156,11 +157,11 @@ pub(crate) fn advance(
                     context,
                 );
             }
+            if section.changes.repeated == Some(index) {
+                repetition::restart(&section.step_input(plan, step_plan, None), status, tracked, context);
+            }
             let was_final = status.state.is_final();
-            if step_plan.repair == Some(RepairRole::Fault)
-                && status.state == StepState::Waiting
-                && section.unrecovered_faults.contains(&format!("{}/{}", plan.name, step_plan.path))
-            {
+            if section.changes.skipped.contains(&index) && status.state == StepState::Waiting {
                 step::skip(status);
             }
             let could_start =
@@ -441,7 +442,7 @@ fn is_complete(group: &StepGroup, plan: &PhasePlan, steps: &[StepStatus]) -> boo
 
 fn finish(plan: &PhasePlan, phase: &mut PhaseStatus, outcome: Outcome, context: &Context<'_>) {
     for (step_plan, step) in plan.steps.iter().zip(&mut phase.steps) {
-        if step_plan.timing.is_some_and(|timing| timing.interval.is_some()) {
+        if step.earlier_faults() > 0 || step_plan.timing.is_some_and(|timing| timing.interval.is_some()) {
             repetition::combine(step, context.now);
         }
         step.tolerated = step.state == StepState::Failed && step_plan.tolerates_failure();

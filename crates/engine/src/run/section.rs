@@ -51,7 +51,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
             Some(phase) if phase.evaluates_expressions() => {
                 let scope = scope::section_scope(plan, context.run, status, &section);
                 let scope = scope.with("loads", loads::variable(plan, status, &section));
-                scope.with("monitors", monitor::variable(plan, status, context.observations))
+                scope.with("monitors", monitor::variable(plan, Some(phase), status, context.observations))
             }
             _ => Scope::new(),
         };
@@ -138,7 +138,7 @@ fn advance_phases(
             scope,
             roles: &status.roles,
             monitors: &plan.monitors,
-            unrecovered_faults: &status.unrecovered_faults,
+            changes: phase::adaptive::Changes::find(phase_plan, current, status, context),
             evaluates_expressions: phase_plan.evaluates_expressions(),
             stop_reason: cause.as_ref(),
             suspended: status.suspended_at.is_some() || context.loads.are_resuming,

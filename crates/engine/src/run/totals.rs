@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 
 use crate::{
     Context, faults, monitor, roles,
-    run::hold,
+    run::{hold, phase::adaptive},
     signals,
     verdict::{self, checks, findings},
 };
@@ -125,6 +125,7 @@ fn add_cycle(
     let summarized = measurements.iter().filter(|it| !it.values.is_empty() && !is_latency(&it.metric));
     summarized.for_each(|it| record_metric(status, it, section.started_at));
     faults::count_tested(plan, section, status);
+    adaptive::settle(plan, section, status);
     checks::add_cycle(plan, section, &measurements, status, context);
     roles::swap_roles(plan, outcome, status, context);
     apply_retention(plan, section.cycle, outcome, status, context);

@@ -14,7 +14,7 @@ use soak_api::{
 const ENTRY_FIELDS: [(&str, &[&str]); 5] = [
     ("steps", &["outputs", "state", "attempt", "reason", "exitCode"]),
     ("phases", &["outcome", "attempt", "durationMilliseconds"]),
-    ("monitors", &["samples", "minimum", "mean", "maximum", "alerts"]),
+    ("monitors", &["samples", "minimum", "mean", "maximum", "alerts", "suspects"]),
     (
         "loads",
         &[

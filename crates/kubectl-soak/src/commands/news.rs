@@ -21,6 +21,8 @@ pub(super) struct News {
     ended: BTreeMap<(String, String), DateTime<Utc>>,
     /// Number of lines by their step and their mark.
     repetitions: BTreeMap<(String, &'static str), u32>,
+    /// Faults that were repeated at once, by their phase and their step.
+    repeated: BTreeSet<(String, String)>,
     findings: BTreeSet<String>,
 }
 
@@ -29,6 +31,16 @@ impl News {
     pub(super) fn lines(&mut self, status: &RunState) -> Vec<String> {
         let mut lines = Vec::new();
         for phase in status.current_section.iter().flat_map(|section| &section.phases) {
+            for step in phase.steps.iter().filter(|step| is_repeated_at_once(step)) {
+                // The status never shows the end of a fault that is repeated at once.
+                if self.repeated.insert((phase.name.clone(), step.name.clone())) {
+                    lines.push(line(
+                        "again",
+                        &step.name,
+                        "occurs again, to show whether it leaves something each time",
+                    ));
+                }
+            }
             for step in phase.steps.iter().filter(|step| step.state.is_final() && step.fault().is_some()) {
                 let Some(end) = step.finished_at else { continue };
                 if self.ended.insert((phase.name.clone(), step.name.clone()), end) != Some(end) {
@@ -53,6 +65,11 @@ impl News {
     }
 }
 
+/// Returns whether a step repeats its fault, and not because of an interval.
+fn is_repeated_at_once(step: &StepStatus) -> bool {
+    step.repetitions.as_ref().is_some_and(|it| it.is_adaptive)
+}
+
 fn line(mark: &str, name: &str, text: &str) -> String {
     format!("  {mark:<7} {name:<19} {text}")
 }
@@ -74,6 +91,9 @@ fn judge(status: &RunState, step: &StepStatus) -> (&'static str, String) {
         (StepState::Stopped, ..) => ("stopped", "the run has ended it early".into()),
         (_, _, Some(restart)) => ("restart", format!("{peers}{result}, but pod {} has restarted", restart.pod)),
         (_, Some(shortfall), None) => ("skipped", shortfall.clone()),
+        (_, None, None) if is_repeated_at_once(step) => {
+            ("ok", format!("{peers}{result}, after {} occurrences", step.earlier_faults() + 1))
+        }
         (_, None, None) => ("ok", format!("{peers}{result}")),
     }
 }

@@ -11,8 +11,8 @@ use super::{
     traffic::{Request, Traffic},
 };
 
-/// Fault of a generated soak, in the order of its steps. The faults of clients come late, because a reset can clear what they leave.
-/// The burst is the first of them, so that the others find the pools full again.
+/// Fault of a generated soak, in the order of its steps in their phases. The burst is the first fault of clients, so that the others find the
+/// pools full.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, strum::Display, strum::EnumString, VariantArray,
 )]
@@ -157,8 +157,12 @@ impl Faults {
         self.restarts || self.kills
     }
 
-    pub(super) fn has_clients(&self) -> bool {
-        self.repeated.iter().any(|fault| !fault.is_network())
+    pub(super) fn clients(&self) -> Vec<Fault> {
+        self.repeated.iter().copied().filter(|fault| !fault.is_network()).collect()
+    }
+
+    pub(super) fn network(&self) -> Vec<Fault> {
+        self.repeated.iter().copied().filter(|fault| fault.is_network()).collect()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release};
 use soak_api::gitops::Tool;
+use soak_findings::words;
 
 /// Maximum number of operations that a hint names for one reason. The manifest lists all.
 const MAX_NAMED: usize = 3;
@@ -108,9 +109,10 @@ impl Design<'_> {
         if !self.faults.repeated.is_empty() && self.release.is_none() {
             let Timetable { cycles, total_seconds, .. } = self.times;
             let minutes = total_seconds.div_ceil(60);
-            lines.push(format!("The soak has {cycles} cycles of faults, and takes about {minutes} minutes."));
+            let cycles = words::counted(cycles, "cycle");
+            lines.push(format!("The soak has {cycles} of faults, and takes about {minutes} minutes."));
         }
-        if self.faults.has_clients() {
+        if !self.faults.clients().is_empty() {
             lines.push(
                 "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
                     .into(),

@@ -132,7 +132,7 @@ impl<'a> Design<'a> {
             shape.faults.clone().unwrap_or(if release.is_some() { Selection::NONE } else { Selection::default() });
         let faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str), script.is_some());
         let times = Timetable::new(shape.duration, &faults, release.is_some()).map_err(|minimum| {
-            let cause = if faults.repeated.is_empty() { "" } else { " for three cycles of these faults" };
+            let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             format!("--duration: must be at least {minimum}{cause}")
         })?;
         Ok(Self { workload, shape, name, rate, traffic, script, release, faults, times })

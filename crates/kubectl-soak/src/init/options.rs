@@ -14,7 +14,7 @@ use soak_api::{Duration, spec::load::MAX_RATE};
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Shape {
     /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. Defaults to 5m, to about 10m with --new-image,
-    /// and to about 15m with --faults all.
+    /// and to about 16m with --faults all, which needs at least 8m.
     #[arg(long)]
     pub duration: Option<Duration>,
     /// Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill.

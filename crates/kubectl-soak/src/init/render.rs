@@ -1,11 +1,13 @@
 //! YAML of a generated soak.
 
 use minijinja::{Environment, context, syntax::SyntaxConfig, value::Serde};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
     Design, dependencies,
-    timetable::{PAUSE_SECONDS, WARM_UP_SECONDS},
+    faults::{Fault, Faults},
+    timetable::{PAUSE_SECONDS, RECONNECT_SECONDS, WARM_UP_SECONDS},
     traffic::Traffic,
 };
 use crate::access::scalar;
@@ -28,7 +30,7 @@ const MEBIBYTE: f64 = 1_048_576.0;
 /// Returns the run or the schedule.
 pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> {
     let Design { workload, shape, name, rate, traffic, script, release, faults, times } = design;
-    let serve = times.serve_seconds;
+    let serve = times.serve_seconds + times.rest_seconds;
     // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
     let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
     let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
@@ -49,12 +51,16 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         schedule => shape.schedule.clone(),
         duration => Duration::from_secs(times.total_seconds).to_string(),
         cycles => times.cycles,
-        faults => minijinja::Value::from(Serde(&faults.repeated)),
+        faults => !faults.repeated.is_empty(),
+        fault_phases => minijinja::Value::from(Serde(fault_phases(faults))),
+        rest => (times.rest_seconds > 0).then(|| Duration::from_secs(times.rest_seconds).to_string()),
+        reconnect => Duration::from_secs(RECONNECT_SECONDS).to_string(),
         not_tested => faults.omitted.iter().chain(&operations).map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
         network_mode => workload.network_mode.to_string(),
         targets => MAX_TARGETS,
         targets_all => workload.replicas() <= MAX_TARGETS,
-        calm => Duration::from_secs(times.calm_seconds).to_string(),
+        calm => Duration::from_secs(times.calm_end.seconds).to_string(),
+        is_calm_optional => times.calm_end.is_optional,
         pause => Duration::from_secs(PAUSE_SECONDS).to_string(),
         release => minijinja::Value::from(Serde(release)),
         warm_up => Duration::from_secs(WARM_UP_SECONDS - settle).to_string(),
@@ -81,7 +87,8 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         restarts => faults.restarts,
         kills => faults.kills,
         killed => workload.killed_pods(),
-        serve => Duration::from_secs(serve).to_string(),
+        serve => Duration::from_secs(times.serve_seconds).to_string(),
+        calm_time => Duration::from_secs(serve).to_string(),
         // Errors must occur in about one second of each minute, and in more than five seconds.
         error_percent => 500_u64.div_ceil(serve).max(2),
         inspects => workload.inspection_obstacle.is_none(),
@@ -95,6 +102,20 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     };
     let run = environment.get_template("run")?.render(&values)?;
     environment.get_template("soak")?.render(context! { run => run.trim_end(), ..values })
+}
+
+/// Phase with faults. Requests may fail in it.
+#[derive(Serialize)]
+struct FaultPhase {
+    name: &'static str,
+    is_network: bool,
+    faults: Vec<Fault>,
+}
+
+fn fault_phases(faults: &Faults) -> Vec<FaultPhase> {
+    let clients = FaultPhase { name: "client-faults", is_network: false, faults: faults.clients() };
+    let network = FaultPhase { name: "network-faults", is_network: true, faults: faults.network() };
+    [clients, network].into_iter().filter(|phase| !phase.faults.is_empty()).collect()
 }
 
 fn environment() -> Result<Environment<'static>, minijinja::Error> {

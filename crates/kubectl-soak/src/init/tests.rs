@@ -127,20 +127,19 @@ fn steps(run: &Value) -> Vec<String> {
 #[test]
 fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", None));
-    let expected = "serve/serve faults/stall faults/reset faults/dead-connections faults/burst faults/abort faults/connect-and-close \
-                    faults/unknown-paths calm/calm calm/no-requests restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
+    let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
+                    rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
+                    calm/calm calm/no-requests restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
-    let last = "cycle.number == 4";
-    assert_eq!(json!(conditions), json!(["cycle.number == 1", null, last, last, last]));
-    let usual = generate(&shop(), &Shape::default()).0;
-    assert_eq!(spec["phases"][0]["steps"], usual["spec"]["phases"][0]["steps"]);
+    let (first, last) = ("cycle.number == 1", "cycle.number == 4");
+    assert_eq!(json!(conditions), json!([first, null, first, null, last, last, last]));
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
-        assert_eq!(filtered["outside"], json!({"phase": "faults"}));
+        assert_eq!(filtered["outside"], json!({"phases": ["client-faults", "network-faults"]}));
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
-    assert!(hints.contains("4 cycles of faults") && hints.contains("databases"), "{hints}");
+    assert!(hints.contains("4 cycles of faults, and takes about 16 minutes") && hints.contains("databases"), "{hints}");
     assert!(generate(&shop(), &Shape::default()).1.contains("--faults all"));
 }
 
@@ -204,7 +203,7 @@ fn list_selects_faults() {
     let steps = |list| steps(&generate(&shop(), &with_faults(list, None)).0).join(" ");
     assert_eq!(
         steps("abort,dead-connections,-abort"),
-        "serve/serve faults/dead-connections faults/reconnect calm/calm calm/no-requests"
+        "serve/serve network-faults/dead-connections network-faults/reconnect calm/calm calm/no-requests"
     );
     assert_eq!(steps("kill"), "serve/serve kill/kill kill/settle");
     assert!(!steps("all, -burst").contains("burst") && steps("all,-kill").ends_with("old-pods-stop"));
@@ -215,9 +214,28 @@ fn list_selects_faults() {
 #[test]
 fn longer_duration_gives_more_cycles_within_limit_of_containers() {
     let cycles = |duration| generate(&shop(), &with_faults("all", Some(duration))).0["spec"]["cycles"].clone();
-    assert_eq!(["12m", "30m", "720h"].map(cycles), [3, 7, 15]);
+    assert_eq!(["8m", "12m", "30m", "720h"].map(cycles), [1, 2, 7, 12]);
     let error = Soak::new(&shop(), &with_faults("all", Some("5m"))).err().unwrap().to_string();
-    assert!(error.contains("--duration: must be at least 11m for three cycles"), "{error}");
+    assert!(error.contains("--duration: must be at least 8m for these faults"), "{error}");
+}
+
+#[test]
+fn pods_serve_for_330_seconds_before_first_fault_of_network() {
+    for duration in ["8m", "11m", "16m", "8h"] {
+        let run = generate(&shop(), &with_faults("all", Some(duration))).0;
+        let seconds = |phase: usize| {
+            let sleep = run["spec"]["phases"][phase]["steps"][0]["sleep"]["duration"].clone();
+            typed::<soak_api::Duration>(sleep).as_std().as_secs()
+        };
+        assert!(seconds(0) >= 130 && seconds(2) >= 110 && seconds(0) + 58 + seconds(2) >= 330, "{duration}");
+    }
+}
+
+#[test]
+fn shortest_durations_of_released_plugin_are_still_accepted() {
+    for (faults, duration) in [("stall", "6m"), ("abort", "5m"), ("burst,reset", "7m"), ("all", "11m")] {
+        generate(&shop(), &with_faults(faults, Some(duration)));
+    }
 }
 
 #[test]
@@ -471,7 +489,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new faults calm restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults calm restart kill rollback warm-up-again after-rollback"
     );
 }
 

@@ -10,6 +10,7 @@ use crate::{FailureRules, PlanError};
 use soak_api::{
     Duration, Phase, Step,
     checkpoint::{StepState, StepStatus},
+    spec::phase::FaultPolicy,
     spec::step::Action,
 };
 use soak_expr::Condition;
@@ -68,11 +69,17 @@ impl PhasePlan {
         first.filter(|_| failed.any(ends_phase))
     }
 
-    /// Returns whether the engine evaluates expressions of the phase.
+    /// Returns the conditions of the phase and of its steps.
+    pub fn conditions(&self) -> impl Iterator<Item = &Condition> {
+        self.when.iter().chain(self.steps.iter().flat_map(StepPlan::conditions))
+    }
+
+    /// Returns whether the engine evaluates expressions of the phase, or needs the result of a step in another way before the next one starts.
     pub fn evaluates_expressions(&self) -> bool {
         let has_condition = |retry: &Option<RetryPlan>| retry.as_ref().is_some_and(|retry| retry.when.is_some());
         let in_step = |step: &StepPlan| {
             has_condition(&step.retry)
+                || step.is_adaptive
                 || !step.when.is_empty()
                 || !step.assertions.is_empty()
                 || step.action.created_object().is_some()
@@ -140,9 +147,12 @@ pub(super) fn parse_phases(phases: &[Phase], names: &mut references::KnownNames)
 }
 
 fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) -> Result<PhasePlan, PlanError> {
-    let Phase { name, when, finally, timeout, retry, on_not_recovered, steps } = phase;
+    let Phase { name, when, finally, timeout, retry, on_not_recovered, fault_policy, steps } = phase;
     let when = when.as_deref().map(|when| names.parse_when(when, path)).transpose()?;
     let mut parsed = step::parse_steps(steps, &format!("{path}.steps"), names)?;
+    if *fault_policy == Some(FaultPolicy::Adaptive) {
+        mark_adaptive_faults(&mut parsed.0, &parsed.1, path)?;
+    }
     if let Some(repair) = on_not_recovered {
         parsed = repairs::add(repair, parsed, &format!("{path}.onNotRecovered"), names)?;
     }
@@ -159,4 +169,18 @@ fn parse_phase(phase: &Phase, path: &str, names: &mut references::KnownNames) ->
         continue_on_failure: *finally,
         rules: names.rules.clone(),
     })
+}
+
+/// Marks the single faults in the foreground. `path` is that of their phase.
+fn mark_adaptive_faults(steps: &mut [StepPlan], groups: &[StepGroup], path: &str) -> Result<(), PlanError> {
+    for group in groups {
+        if let [step] = &mut steps[group.steps.clone()] {
+            step.is_adaptive = step.action.injection().is_some() && !step.background;
+        }
+    }
+    if steps.iter().any(|step| step.is_adaptive) {
+        return Ok(());
+    }
+    let problem = "Adaptive requires an inject step that is not in the background or in a group";
+    Err(PlanError::new(format!("{path}.faultPolicy"), problem))
 }

@@ -83,6 +83,8 @@ pub struct StepPlan {
     pub residue_monitors: Vec<String>,
     /// Part of the step in `onNotRecovered` of its phase.
     pub repair: Option<super::RepairRole>,
+    /// Whether the results of its fault decide how often it occurs.
+    pub is_adaptive: bool,
     /// Steps of the loads whose requests the clients of its fault send.
     pub client_loads: Vec<Arc<Self>>,
     /// Maximum duration of an attempt.
@@ -403,6 +405,7 @@ pub(super) fn parse_step(
         load_recovery: None,
         residue_monitors: Vec::new(),
         repair: None,
+        is_adaptive: false,
         client_loads: Vec::new(),
         path,
         item: None,

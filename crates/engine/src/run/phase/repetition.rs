@@ -1,5 +1,5 @@
-//! Entries of `injections` that repeat at an interval. Each repetition is a new attempt of the same step. When the phase ends, the step
-//! describes all of them as one fault, from the first injection to the end of the last one.
+//! Faults that repeat within a phase: entries of `injections` with an interval, and adaptive ones. Each repetition is a new attempt of the
+//! same step. When the phase ends, the step describes all of them as one fault, from the first injection to the end of the last one.
 
 use chrono::{DateTime, Utc};
 
@@ -35,9 +35,19 @@ pub(super) fn restart_if_due(
     if section.suspended || !context.has_reached(due_at) {
         return;
     }
+    restart(input, step, tracked, context);
+}
+
+/// Resets a finished step for its next fault, and deletes its objects.
+pub(super) fn restart(
+    input: &StepInput<'_>,
+    step: &mut StepStatus,
+    tracked: &mut [TrackedObject],
+    context: &Context<'_>,
+) {
     objects::start_deletion_of_attempts(&input.key, step.attempt, tracked, context);
     let mut repetitions = step.repetitions.take().unwrap_or_default();
-    repetitions.next_at = None;
+    (repetitions.next_at, repetitions.is_adaptive) = (None, input.plan.is_adaptive);
     add(step, &mut repetitions);
     let name = std::mem::take(&mut step.name);
     *step = StepStatus { name, attempt: step.attempt, repetitions: Some(repetitions), ..StepStatus::default() };
@@ -77,10 +87,10 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
     repetitions.longest_seconds =
         repetitions.longest_seconds.max(number(InjectStep::TIME_TO_RECOVER).unwrap_or(elapsed));
 
+    let count = repetitions.count();
     let outputs = &mut repetitions.outputs;
     let first = outputs.get(InjectStep::INJECTED_AT).and_then(OutputValue::as_time).unwrap_or(fault.injected_at);
     let had_no_effect = outputs.get(InjectStep::HAD_EFFECT) == Some(&OutputValue::Bool(false));
-    let count = if let Some(OutputValue::Integer(count)) = outputs.get(InjectStep::INJECTIONS) { *count } else { 0 };
     let active = (fault.injected_at - first).as_seconds_f64() + number(InjectStep::ACTIVE_SECONDS).unwrap_or(0.0);
     let sum = |name: &&str| match (outputs.get(*name)?, step.outputs.get(*name)?) {
         (OutputValue::Integer(earlier), OutputValue::Integer(new)) => {

@@ -3,14 +3,15 @@
 use chrono::{DateTime, Utc};
 
 use super::{
-    judge::{Judgment, judge},
+    judge::{Finding, Judgment, judge},
     merge,
-    residues::{calm_time, find_ledger, has_suspect},
+    residues::{calm_time, find_ledger, has_suspect, needs_calm_time},
 };
 use crate::Context;
 use soak_api::{
     RunState,
-    checkpoint::{MonitorStatus, Resource},
+    checkpoint::{MonitorStatus, Residues, Resource},
+    spec::monitor::PodLeaksMonitor,
 };
 use soak_plan::{
     Plan,
@@ -55,14 +56,39 @@ fn find_end(
     let is_rereading = reread_at.is_some_and(|at| context.now < at);
     let is_running = |id: &str| is_rereading || containers.iter().any(|it| it.inspection.id == id && !it.have_ended);
     let has_open_residue = residues.ledgers.iter().any(|ledger| has_suspect(ledger) && is_running(&ledger.inspection));
-    let has_open_growth = || {
-        judge(&merge(stored, observation), fields, residues).iter().any(|finding| {
-            let (id, resource) = (&finding.inspection.id, &finding.series.resource);
-            let is_open = finding.judgment == Judgment::Undecided
-                || finding.judgment == Judgment::Leak && *resource == Resource::Memory;
-            is_open && is_running(id) && find_ledger(residues, id, resource).is_some()
-        })
-    };
+    let has_open_growth = || count_open_growths(stored, observation, fields, residues, is_running) > 0;
     let end = residues.faults.last()?.finished_at + calm_time(fields) + margin;
     (has_open_residue || has_open_growth()).then(|| reread_at.map_or(end, |at| at.max(end)))
+}
+
+/// Returns the number of resources of running containers about which a calm time can still decide.
+pub(crate) fn count_suspects(
+    monitor: &MonitorPlan,
+    status: &RunState,
+    observation: Option<&MonitorObservation>,
+) -> usize {
+    let stored = super::stored(monitor, status);
+    let (Source::PodLeaks(fields), Some(residues)) = (&monitor.source, stored.residues.as_deref()) else { return 0 };
+    // After a restart of the operator, a container can be running although its log hasn't arrived yet.
+    let containers = observation.map_or(&[][..], |it| &it.inspections.readings);
+    let is_running = |id: &str| !containers.iter().any(|it| it.inspection.id == id && it.have_ended);
+    let ledgers = residues.ledgers.iter().filter(|it| is_running(&it.inspection) && needs_calm_time(it, fields));
+    ledgers.count() + count_open_growths(stored, observation, fields, residues, is_running)
+}
+
+/// Returns the number of resources whose growth the faults can explain.
+fn count_open_growths(
+    stored: &MonitorStatus,
+    observation: Option<&MonitorObservation>,
+    fields: &PodLeaksMonitor,
+    residues: &Residues,
+    is_running: impl Fn(&str) -> bool,
+) -> usize {
+    let is_open = |finding: &&Finding<'_>| {
+        let (id, resource) = (&finding.inspection.id, &finding.series.resource);
+        let is_open = finding.judgment == Judgment::Undecided
+            || finding.judgment == Judgment::Leak && *resource == Resource::Memory;
+        is_open && is_running(id) && find_ledger(residues, id, resource).is_some()
+    };
+    judge(&merge(stored, observation), fields, residues).iter().filter(is_open).count()
 }

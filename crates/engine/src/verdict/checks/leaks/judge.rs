@@ -1,7 +1,7 @@
 //! Decides which resources of which containers leak.
 
 use super::residues::{Step, find_ledger, find_step};
-use soak_analysis::{Course, Trend, is_sparse, late_rise, steep_trend, trend};
+use soak_analysis::{AFTER_WARM_UP, Course, Trend, is_sparse, late_rise, steep_trend, trend};
 use soak_api::{
     checkpoint::{Gap, GapCause, Inspection, Residues, Resource, ResourceSeries, Runtime, Site},
     spec::monitor::PodLeaksMonitor,
@@ -22,7 +22,7 @@ const MAX_POOLS: f64 = 400.0;
 /// Share of its limit from which a resource is used up. The last sample before a kill is some seconds old.
 const USED_UP: f64 = 0.9;
 /// Number of further steps within which memory must reach its limit to fail.
-const NEAR_STEPS: f64 = 3.0;
+pub(super) const NEAR_STEPS: f64 = 3.0;
 /// Shortest calm time that shows whether a resource grows without faults, in seconds.
 const MIN_CALM_SECONDS: f64 = 30.0;
 
@@ -83,6 +83,11 @@ impl Finding<'_> {
             return None;
         }
         Some((self.hours_to_limit()? - NEAR_HOURS).max(0.0))
+    }
+
+    /// Returns the slowest growth per hour that would be a leak in a container of some age.
+    pub(super) fn smallest_leak_per_hour(&self, hours: f64) -> f64 {
+        amount(self.inspection, &self.series.resource).max(self.trend.level / 100.0) / (AFTER_WARM_UP * hours)
     }
 
     /// Returns the time until the resource reaches its own limit.

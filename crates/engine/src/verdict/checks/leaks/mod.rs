@@ -27,7 +27,7 @@ use soak_api::{
     MetricName, RunState,
     checkpoint::{
         CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, MonitorStatus, Outcome,
-        ResidueEvidence, Residues, Resource, ResourceSeries,
+        ResidueEvidence, Residues, Resource, ResourceSeries, SmallestLeak,
     },
     format,
     spec::{criteria::Statistic, monitor::PodLeaksMonitor},
@@ -86,6 +86,21 @@ impl<'a> Measured<'a> {
         judge::judge(&self.inspections, self.fields, self.residues)
     }
 
+    fn longest_hours(&self) -> f64 {
+        self.inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max)
+    }
+
+    /// Returns the slowest leak of the heap, or else of the memory, that the findings rule out. A reset can clear a leak, so only the time
+    /// before it counts.
+    fn smallest_leak(&self, findings: &[Finding<'_>]) -> Option<SmallestLeak> {
+        [Resource::Heap, Resource::Memory].into_iter().find_map(|resource| {
+            let clean = findings.iter().filter(|it| it.judgment == Judgment::Clean && it.series.resource == resource);
+            let longest = clean.max_by(|one, other| one.trend.hours.total_cmp(&other.trend.hours))?;
+            let hours = longest.trend.hours.min(self.residues.unbroken_hours.unwrap_or(f64::INFINITY));
+            (hours > 0.0).then(|| SmallestLeak { resource, per_hour: longest.smallest_leak_per_hour(hours).ceil() })
+        })
+    }
+
     fn skipped_pods(&self) -> usize {
         self.observation.map_or(0, |it| it.inspections.skipped_pods)
     }
@@ -126,6 +141,20 @@ fn find_leaking(
 ) -> Option<Inspection> {
     let findings = judge::judge(&merge(stored, Some(observation)), fields, &NO_RESIDUES);
     findings.first().filter(|worst| worst.judgment == Judgment::Leak).map(|worst| worst.inspection.clone())
+}
+
+/// Keeps the leak and the residues that are certain now, because broken connections can clear them. Returns whether there are some.
+fn keep_findings(monitor: &MonitorPlan, stored: &mut MonitorStatus, observation: &MonitorObservation) -> bool {
+    let Source::PodLeaks(fields) = &monitor.source else { return false };
+    let Some(measured) = Measured::new(monitor, stored, Some(observation)) else { return false };
+    let findings = measured.findings();
+    let leaking = findings.first().filter(|worst| measured.is_steady_leak(worst)).map(|it| it.inspection.clone());
+    let longest = measured.longest_hours();
+    let residues = stored.residues.get_or_insert_default();
+    let has_leak = leaking.is_some();
+    residues.early_leak = leaking.or(residues.early_leak.take());
+    residues.unbroken_hours = Some(longest);
+    residues::settle_proven(residues, fields) || has_leak
 }
 
 /// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and other bad ones.
@@ -248,7 +277,7 @@ fn conclude_clean(
         );
         return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
     }
-    let longest = measured.inspections.iter().map(|inspection| hours(inspection)).fold(0.0, f64::max);
+    let longest = measured.longest_hours();
     let mut gaps = describe_unjudged(&measured.inspections, measured.skipped_pods());
     let success = [&[describe_success(findings, longest)], &gaps[..]].concat().join("; ");
     let judged = measured.residues.judged.len();
@@ -273,7 +302,8 @@ fn conclude_clean(
         }
         (None, None) => (Outcome::Succeeded, success),
     };
-    evidence.leak = Some(Box::new(LeakEvidence { clean_hours: Some(longest), gaps, ..LeakEvidence::default() }));
+    let (clean_hours, smallest_leak) = (Some(longest), measured.smallest_leak(findings));
+    evidence.leak = Some(Box::new(LeakEvidence { clean_hours, smallest_leak, gaps, ..LeakEvidence::default() }));
     (outcome, message, evidence)
 }
 

@@ -80,6 +80,14 @@ pub(super) fn note(
 }
 
 impl FaultStep<'_> {
+    pub(super) const fn is_adaptive(&self) -> bool {
+        self.plan.is_adaptive
+    }
+
+    pub(super) fn breaks_connections(&self) -> bool {
+        matches!(self.plan.action.injection().map(Trouble::of), Some(Trouble::Connections(_) | Trouble::OtherNetwork))
+    }
+
     #[expect(clippy::cast_precision_loss, reason = "a fault has few targets")]
     fn describe(&self, containers: &[ContainerReadings]) -> EndedFault {
         let outputs = &self.status.outputs;
@@ -97,6 +105,7 @@ impl FaultStep<'_> {
             pods,
             clients: outputs.get(InjectStep::CLIENTS).and_then(OutputValue::as_number).map(|all| all / shares as f64),
             is_burst: trouble == Trouble::Clients(ClientBehavior::Burst),
+            is_adaptive: self.is_adaptive(),
             ..EndedFault::default()
         }
     }

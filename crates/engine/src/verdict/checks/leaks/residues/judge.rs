@@ -3,11 +3,14 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use super::{
-    super::{describe::describe_place, judge::smallest_leak},
+    super::{
+        describe::describe_place,
+        judge::{NEAR_STEPS, smallest_leak},
+    },
     caches, calm_time, min_calm_seconds, releases,
 };
 use soak_api::{
-    checkpoint::{Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
+    checkpoint::{Inspection, Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
     format,
     spec::monitor::PodLeaksMonitor,
 };
@@ -32,6 +35,41 @@ pub(in super::super) struct Found<'a> {
 pub(in super::super) fn has_suspect(ledger: &Ledger) -> bool {
     ledger.resource != Resource::Memory
         && ledger.residues.iter().any(|residue| find_amount(residue, 0.0, false).is_some())
+}
+
+/// Returns whether a suspected residue has not had the calm time that proves it or rules it out.
+pub(in super::super) fn needs_calm_time(ledger: &Ledger, monitor: &PodLeaksMonitor) -> bool {
+    let has_had_it = |residue: &Residue| {
+        residue.kept_seconds >= calm_time(monitor).as_seconds_f64() && residue.calm.seconds >= min_calm_seconds(monitor)
+    };
+    ledger.resource != Resource::Memory
+        && ledger.residues.iter().any(|residue| find_amount(residue, 0.0, false).is_some() && !has_had_it(residue))
+}
+
+/// Returns whether the latest occurrence of a fault has left something that more such rises would make a finding.
+pub(super) fn has_risen(ledger: &Ledger, step: &str, inspection: &Inspection) -> bool {
+    let limit = inspection.series(&Resource::Memory).and_then(|memory| memory.limit);
+    ledger.residues.iter().filter(|residue| residue.step == step).any(|residue| {
+        let kept = releases::kept(residue);
+        if ledger.resource == Resource::Memory {
+            return limit.is_some_and(|limit| ledger.level + (f64::from(REPETITIONS) + NEAR_STEPS) * kept >= limit);
+        }
+        !caches::explain(residue, kept)
+    })
+}
+
+/// Makes the proven residues final, and returns whether there are some.
+pub(in super::super) fn settle_proven(residues: &mut Residues, monitor: &PodLeaksMonitor) -> bool {
+    let mut has_proven = false;
+    for ledger in &mut residues.ledgers {
+        for index in 0..ledger.residues.len() {
+            let is_proven =
+                judge(ledger, &ledger.residues[index], monitor, false).is_some_and(|it| it.evidence.is_proven);
+            ledger.residues[index].is_settled = is_proven;
+            has_proven |= is_proven;
+        }
+    }
+    has_proven
 }
 
 /// Amount that a resource keeps gaining with faults.

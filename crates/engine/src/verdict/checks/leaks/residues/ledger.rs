@@ -61,7 +61,8 @@ pub(super) fn update(residues: &mut Residues, container: &ContainerReadings, res
             let rate = run.requests_per_second / f64::from(inspection.usual_pods.max(1));
             ledger.noise = find_noise(resource, &all);
             add_rises(ledger, fault, &span, &Floors::new(ledger, run), rate);
-            if count_measurement(ledger, fault) >= REPETITIONS && *resource != Resource::Memory {
+            let needed = if fault.is_adaptive { 1 } else { REPETITIONS };
+            if count_measurement(ledger, fault) >= needed && *resource != Resource::Memory {
                 judged.insert(fault.step.clone());
             }
         }
@@ -104,7 +105,8 @@ fn read(ledger: &mut Ledger, all: &[&Reading], until: i64, fault: Option<&EndedF
         let change = class.as_ref().map_or(total, |class| {
             new.iter().flat_map(|it| &it.changes).filter(|it| it.site == *class).filter_map(|it| it.objects).sum()
         });
-        let mut residues: Vec<&mut Residue> = ledger.residues.iter_mut().filter(|it| it.class == class).collect();
+        let mut residues: Vec<&mut Residue> =
+            ledger.residues.iter_mut().filter(|it| it.class == class && !it.is_settled).collect();
         releases::apply(&mut residues, change, fault, ledger.read_until);
         for residue in residues {
             if fault.is_none() {
@@ -201,7 +203,7 @@ fn add_rises(ledger: &mut Ledger, fault: &EndedFault, span: &Span<'_>, floors: &
             clients: fault.clients,
         });
         residue.rises.drain(..residue.rises.len().saturating_sub(REPETITIONS as usize));
-        (residue.floor, residue.left, residue.released) = (floor, amount, 0.0);
+        (residue.floor, residue.left, residue.released, residue.is_settled) = (floor, amount, 0.0, false);
         residue.kept_since.get_or_insert(span.after.at);
         if class.is_none() {
             add_sites(&mut residue.sites, span);

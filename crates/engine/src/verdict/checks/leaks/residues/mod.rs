@@ -12,20 +12,24 @@ mod releases;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::Context;
+use faults::FaultStep;
 use soak_api::{
     Duration, RunState,
-    checkpoint::{Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource},
+    checkpoint::{EndedFault, Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource, StepStatus},
     spec::monitor::PodLeaksMonitor,
 };
 use soak_plan::{
     Plan,
     monitor::{ContainerReadings, MonitorObservation, Source},
+    run::StepPlan,
 };
 
-pub(super) use judge::{Step, describe_growing_class, find, find_step, has_suspect};
+pub(super) use judge::{Step, describe_growing_class, find, find_step, has_suspect, needs_calm_time, settle_proven};
 
 /// Go closes idle connections after 90 seconds, and most other runtimes release connections and threads after 60.
 const DEFAULT_CALM_TIME: Duration = Duration::from_secs(100);
@@ -49,20 +53,23 @@ pub(super) fn find_ledger<'a>(residues: &'a Residues, inspection: &str, resource
     residues.ledgers.iter().find(|it| it.inspection == inspection && it.resource == *resource)
 }
 
-/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors.
-pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors. Returns whether a leak or a residue has become
+/// certain before an adaptive fault.
+pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>) -> bool {
     if !plan.finds_leaks() {
-        return;
+        return false;
     }
     let section = status.current_section.as_ref();
     let steps = section.map(|section| faults::find_steps(plan, section)).unwrap_or_default();
     let monitors = status.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
+    let mut has_found = false;
     for stored in monitors.filter(|it| it.residues.is_some() || !steps.is_empty()) {
         let Some(monitor) = plan.monitors.iter().find(|it| it.name == stored.name) else { continue };
         let Source::PodLeaks(fields) = &monitor.source else { continue };
         let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
         if stored.residues.is_none() {
             let early_leak = fields.residues.as_ref().and_then(|_| super::find_leaking(fields, stored, observation));
+            has_found |= early_leak.is_some() && steps.iter().any(FaultStep::is_adaptive);
             stored.residues = Some(Box::new(Residues { early_leak, ..Residues::default() }));
         }
         let MonitorStatus { residues: Some(residues), inspections, old_images, .. } = stored else { continue };
@@ -70,7 +77,11 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
         if let Some(section) = section {
             faults::note(residues, &steps, containers, section.started_at);
         }
-        let is_judged = residues.calm_until.is_some() || section.is_some_and(|it| it.outcome.is_some());
+        let is_first_break = fields.residues.is_some()
+            && residues.unbroken_hours.is_none()
+            && steps.iter().any(|step| step.is_adaptive() && step.breaks_connections());
+        let is_judged =
+            is_first_break || residues.calm_until.is_some() || section.is_some_and(|it| it.outcome.is_some());
         let situation = Situation {
             monitor: fields,
             active_since: faults::active_since(&steps),
@@ -81,7 +92,46 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
             situation.add_readings(residues, container);
         }
         drop_unneeded(residues, inspections, observation);
+        if is_first_break {
+            has_found |= super::keep_findings(monitor, stored, observation);
+        }
     }
+    has_found
+}
+
+/// Returns whether a pod has more of a resource after the fault that a step has just ended, or whether that isn't known. `name` has the
+/// form `PHASE/STEP`.
+pub(crate) fn has_left_something(
+    plan: &StepPlan,
+    name: &str,
+    step: &StepStatus,
+    status: &RunState,
+    context: &Context<'_>,
+) -> bool {
+    plan.residue_monitors.iter().any(|monitor| {
+        let residues = status.monitors().iter().find(|it| it.name == *monitor).and_then(|it| it.residues.as_deref());
+        let Some((residues, observation)) = residues.zip(context.observations.monitors.get(monitor)) else {
+            return true;
+        };
+        let is_latest = |fault: &&EndedFault| fault.step == name && Some(fault.finished_at) == step.finished_at;
+        let Some(fault) = residues.faults.iter().rfind(is_latest) else { return true };
+        let mut containers = observation.inspections.readings.iter();
+        fault.is_complete
+            && containers.any(|container| {
+                let is_affected = !container.have_ended && fault.affects(&container.inspection.pod);
+                let mut ledgers = residues.ledgers.iter().filter(|it| it.inspection == container.inspection.id);
+                is_affected
+                    && (lacks_reading(container, fault)
+                        || ledgers.any(|ledger| judge::has_risen(ledger, name, &container.inspection)))
+            })
+    })
+}
+
+/// Returns whether a resource was measured before a fault, but not after it.
+fn lacks_reading(ContainerReadings { readings, .. }: &ContainerReadings, fault: &EndedFault) -> bool {
+    let earlier = readings.all().filter(|reading| reading.at <= readings.node_time(fault.from));
+    let resources: BTreeSet<&Resource> = earlier.map(|reading| &reading.resource).collect();
+    resources.into_iter().any(|resource| readings.span(resource, fault.from, fault.until).is_none())
 }
 
 /// Facts about the run on which the ledgers depend.
