@@ -131,6 +131,7 @@ pub fn run(options: &Options) -> Result<()> {
         options.pairs.is_empty() || names == [bugs::NAME] || names == [release::NAME],
         "only the benchmarks bugs and release take more names"
     );
+    ensure!(!options.soaks.record || names == [bugs::NAME], "only the benchmark bugs takes --record");
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
     // In `load`, only the worker is measured.
     if !names.iter().all(|name| WITHOUT_RELEASE.contains(name) || *name == LOAD) {

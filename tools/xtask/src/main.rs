@@ -78,6 +78,11 @@ enum Command {
     Mutants(checks::mutants::Options),
     /// Measure the performance of a release build. The last line is JSON.
     Bench(bench::Options),
+    /// Judge the recorded soaks again without a cluster, and print what differs from the expected findings. The last line is JSON.
+    Replay {
+        /// Names of recordings, whose findings and gaps are then printed. Defaults to all.
+        names: Vec<String>,
+    },
     /// Update all generated files.
     Generate {
         /// Report outdated files instead of updating them.
@@ -173,6 +178,11 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     }
     match command {
         Command::Demo(options) => demo::run(options),
+        Command::Replay { names } => {
+            let directory = workspace::root().join(examples::batch::RECORDINGS).display().to_string();
+            let arguments: Vec<&str> = ["judge", &directory].into_iter().chain(names.iter().map(String::as_str)).collect();
+            workspace::run(&workspace::binary("soak-replay")?.to_string_lossy(), &arguments, &[])
+        }
         Command::Fuzz { seconds } => checks::suite::fuzz(seconds),
         Command::Test(options) => checks::suite::run(&options),
         Command::Example { name, fast, cycles, resume, scenario, .. } if name == examples::hub_switchover::NAME => {

@@ -17,7 +17,7 @@ use super::{
     resource,
 };
 use soak_api::{
-    FailureInjectionSpec, FailureInjectionStatus, Reason,
+    FailureInjection, FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::{InjectionPhase, Shortfall},
@@ -136,10 +136,21 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
         let running = StepObservation::Running { since: status.injected_at, message: describe(&"".into(), &status) };
         return if ctx.stop_requested_at.is_some() { running } else { with_readiness(ctx, object, running) };
     }
-    let expects_effect = status.injected_at.is_some() && object["spec"]["effect"].is_object();
+    let expects_effect = object["spec"]["effect"].is_object();
+    StepObservation::Finished(describe_end(status, expects_effect, || outputs::finish_with(ctx, "object", object)))
+}
+
+/// Returns the result of the step of an injection, without the outputs that its spec adds. Returns `None` if the injection is active.
+pub fn injection_result(injection: &FailureInjection) -> Option<StepResult> {
+    let status = injection.status.clone().filter(|status| status.phase.is_final())?;
+    Some(describe_end(status, injection.spec.effect.is_some(), StepResult::succeeded))
+}
+
+fn describe_end(status: FailureInjectionStatus, has_effect: bool, succeed: impl FnOnce() -> StepResult) -> StepResult {
+    let expects_effect = status.injected_at.is_some() && has_effect;
     let mut result = match failure_reason(&status) {
         Some(reason) => StepResult::failed(&reason, describe(&reason, &status)),
-        None => outputs::finish_with(ctx, "object", object),
+        None => succeed(),
     };
     result.outputs.extend(standard_outputs(&status));
     let figures = status.figures();
@@ -156,7 +167,7 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
     }
     result.running_at = status.injected_at;
     result.skipped = status.injected_at.is_none().then(|| Box::new((status.reason, status.message)));
-    StepObservation::Finished(result)
+    result
 }
 
 /// Returns the reason and the message of an injection. Omits the reason if it equals `known`, the reason of the step.

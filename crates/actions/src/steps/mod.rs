@@ -41,6 +41,7 @@ use soak_net::cluster::error::ApiFailure;
 use soak_plan::StepObservation;
 
 pub use context::{RunIdentity, StartedStep, StepContext, StepHandle, StepSettings};
+pub use inject::injection_result;
 pub use load::{Assignment, Supervisor, WorkerHandle, worker_manifest};
 pub(crate) use load::{DosePod, DoseSource};
 pub use logs::{

@@ -4,6 +4,7 @@ use std::{
     fs,
     num::NonZeroUsize,
     path::{Path, PathBuf},
+    process::Command,
     time::Duration,
 };
 
@@ -15,6 +16,7 @@ use super::{
     pace::Pace,
 };
 use crate::{
+    background::Background,
     cluster::Running,
     images::{image::hexadecimal, operator_image},
     kubectl::Kubectl,
@@ -22,6 +24,8 @@ use crate::{
     workspace,
 };
 
+/// Directory of the recordings that `cargo xtask replay` judges.
+pub const RECORDINGS: &str = "tests/recordings";
 const STAGGER: Duration = Duration::from_secs(45);
 /// The most expensive workloads need 0.8 cores with their load, and the containers of faults need more later.
 const IDLE_CORES: f64 = 1.1;
@@ -35,6 +39,9 @@ pub struct Settings {
     /// Use the operator of the released image in `bugs`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
     #[arg(long)]
     released: bool,
+    /// Record each soak of `bugs` in tests/recordings, for `cargo xtask replay`.
+    #[arg(long)]
+    pub record: bool,
 }
 
 impl Settings {
@@ -74,6 +81,7 @@ pub struct Batch<'a> {
     settings: Settings,
     kubectl: Kubectl,
     plugin: PathBuf,
+    recorder: Option<PathBuf>,
     directory: PathBuf,
     /// Name of the file with a result. It depends on the programs, so that a result of other code never counts.
     result_file: String,
@@ -89,6 +97,7 @@ impl<'a> Batch<'a> {
             settings,
             kubectl: Kubectl::new(&cluster.kubectl, &cluster.kubeconfig),
             plugin,
+            recorder: settings.record.then(|| workspace::binary("soak-replay")).transpose()?,
             directory: workspace::target().join(format!("bench-{name}")),
             result_file: format!("result-{}.json", hexadecimal(&digest[..6])),
         })
@@ -101,7 +110,8 @@ impl<'a> Batch<'a> {
 
     /// Returns whether the same programs have reached a verdict. An aborted or inconclusive run is repeated.
     pub fn is_done(&self, case: &impl Case) -> bool {
-        self.read_result(case).is_some_and(|outcome| outcome.has_succeeded() || outcome.has_failed())
+        let has_recording = self.recorder.is_none() || recording(case).exists();
+        has_recording && self.read_result(case).is_some_and(|outcome| outcome.has_succeeded() || outcome.has_failed())
     }
 
     /// Soaks some cases at a time. An error in one of them doesn't stop the others.
@@ -128,9 +138,25 @@ impl<'a> Batch<'a> {
             options: &options.iter().map(String::as_str).collect::<Vec<_>>(),
         };
         let directory = self.directory.join(case.name());
+        let record = |recorder: &PathBuf| {
+            let mut command = Command::new(recorder);
+            command.args(["record", "--namespace", subject.namespace]).arg("--kubeconfig").arg(self.kubectl.kubeconfig());
+            Background::start(command.arg("--output").arg(recording(case)))
+        };
+        // The recorder would take the run of an interrupted call for its own.
+        self.kubectl.run(&["delete", "namespace", subject.namespace, "--ignore-not-found"])?;
+        let recorder = self.recorder.as_ref().map(record).transpose()?;
         let outcome = subject.soak(&self.kubectl, &self.plugin, &directory)?;
+        // A run without a verdict may still be active.
+        if !outcome.verdict.is_empty() {
+            recorder.map(Background::wait).transpose()?;
+        }
         Ok(fs::write(directory.join(&self.result_file), serde_json::to_vec(&outcome)?)?)
     }
+}
+
+fn recording(case: &impl Case) -> PathBuf {
+    workspace::root().join(RECORDINGS).join(format!("{}.json.gz", case.name()))
 }
 
 /// Loads an image and removes its archive, because those of a benchmark can have several gigabytes.

@@ -2,6 +2,7 @@
 //!
 //! This folder may use ephemeral containers. Each evaluation starts from the state of the pods, so the operator can restart at any time.
 
+mod lines;
 mod peers;
 mod plan;
 mod reader;
@@ -29,10 +30,10 @@ use crate::{
     injection_error::InjectionError,
     injection_limits::InjectionLimits,
 };
+use lines::Parser;
 use peers::Peers;
 use plan::Need;
 use reader::{Log, Reader};
-use soak_analysis::Range;
 use soak_api::{
     checkpoint::{CpuSample, Inspection, Resource, SignalOutcome},
     names::label,
@@ -45,11 +46,11 @@ use soak_helper::{
 };
 use soak_limits::{clock, memory::CacheMemory};
 use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
-use soak_plan::monitor::{ContainerReadings, Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
+use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
 use trials::{Trial, Trials};
 
 pub use plan::InspectorNames;
-pub use reader::Redact;
+pub use lines::{Redact, SavedLog};
 pub use signals::Signals;
 pub use stop::stop_inspectors;
 
@@ -217,25 +218,8 @@ impl Inspectors {
             Inspections { skipped_pods: self.skipped_pods, serving_pods: self.serving_pods, ..Inspections::default() };
         for reader in &self.readers {
             let mut received = reader.received.lock();
-            if !received.has_ended {
-                for (resource, value) in &received.values {
-                    let range = results.values.entry(resource.clone()).or_insert(Range { min: *value, max: *value });
-                    *range = Range { min: range.min.min(*value), max: range.max.max(*value) };
-                }
-            }
-            results.collections.append(&mut received.collections);
-            results.profilings.append(&mut received.profilings);
-            results.starvations.append(&mut received.starvations);
             self.peers.rename(&mut received);
-            let have_ended = received.has_ended || received.is_stopping;
-            if !have_ended {
-                received.confirmed_readings = received.readings.clone();
-            }
-            if !received.inspection.all_series.is_empty() {
-                let (inspection, readings) = (received.inspection.clone(), received.confirmed_readings.clone());
-                results.latest.push(inspection.clone());
-                results.readings.push(ContainerReadings { inspection, readings, have_ended });
-            }
+            received.add_to(&mut results);
         }
         results
     }
@@ -395,11 +379,7 @@ impl Inspectors {
             is_exempt: monitor.image.as_deref().is_some_and(|image| image != target.image()),
             ..Inspection::default()
         };
-        let log = Log {
-            api: place.api.clone(),
-            pod,
-            container: name.to_owned(),
-            interval: self.interval,
+        let parser = Parser {
             searches_residues: monitor.residues.is_some(),
             resources,
             redact: self.settings.redact.clone(),
@@ -407,6 +387,7 @@ impl Inspectors {
             news: self.news.clone(),
             wake: self.wake.clone(),
         };
+        let log = Log { api: place.api.clone(), pod, container: name.to_owned(), interval: self.interval, parser };
         Ok(self.readers.push_mut(log.follow(inspection)))
     }
 

@@ -8,7 +8,7 @@ use kube::{
     api::{DynamicObject, ListParams},
 };
 
-use super::reader::Received;
+use super::lines::Received;
 use soak_net::cluster::error::ApiFailure;
 
 /// Maximum number of addresses that a monitor looks up.

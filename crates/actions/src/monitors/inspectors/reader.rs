@@ -1,89 +1,24 @@
 //! Follows the log of one inspector.
 
-use std::{
-    collections::BTreeMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Api, api::LogParams};
 use parking_lot::Mutex;
-use tokio::{sync::Notify, task::JoinHandle, time::sleep};
+use tokio::{task::JoinHandle, time::sleep};
 
-use super::Signals;
-
+use super::lines::{Parser, Received};
 use crate::log_lines::LogLines;
-use soak_api::{
-    checkpoint::{CpuProfile, CpuSample, Frame, Inspection, Reading, Resource, ResourceSeries, Starvation, Waits},
-    records::{Collection, Profiling},
-    text,
-};
-use soak_helper::ephemeral::inspect::{Line, MAX_SERIES_INTERVAL};
+use soak_api::checkpoint::Inspection;
+use soak_helper::ephemeral::inspect::MAX_SERIES_INTERVAL;
 use soak_limits::{clock, fair};
 use soak_net::cluster::error::{ApiFailure, Class};
-use soak_plan::monitor::{Readings, starvation};
 
 /// Delay before a log is opened again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// Maximum number of collections between two evaluations.
-const MAX_COLLECTIONS: usize = 64;
-
 /// Maximum number of lines that an inspector prints with each sample, in addition to its series.
 const MAX_LINES_PER_SAMPLE: u64 = 4;
-/// Limit for the numbers in a reading. The sum of larger ones could be infinite, which the status can't hold.
-const MAX_VALUE: f64 = 1e18;
-
-/// Function that removes the values of Secrets from a string.
-pub type Redact = Arc<dyn Fn(String) -> String + Send + Sync>;
-
-/// Content of a log so far.
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about the program, the pod and the log")]
-pub(super) struct Received {
-    pub(super) inspection: Arc<Inspection>,
-    pub(super) readings: Arc<Readings>,
-    /// Readings at the latest time at which the container was known to run normally.
-    pub(super) confirmed_readings: Arc<Readings>,
-    /// Whether the pod is being deleted.
-    pub(super) is_stopping: bool,
-    /// Latest values.
-    pub(super) values: BTreeMap<Resource, f64>,
-    /// Whether the runtime of the program isn't known yet.
-    pub(super) is_starting: bool,
-    /// Time of the latest line, or of the start of the reader.
-    pub(super) heard_at: Instant,
-    pub(super) collections: Vec<Collection>,
-    pub(super) profilings: Vec<Profiling>,
-    pub(super) starvations: Vec<Starvation>,
-    /// Reason why the log can't be read.
-    pub(super) error: Option<String>,
-    /// Whether the inspector has ended, so that the log is read only once more.
-    pub(super) has_ended: bool,
-    /// Whether the log was read after the end of the inspector.
-    is_complete: bool,
-    /// Number of evaluations for each number of pods.
-    peer_counts: BTreeMap<u32, u32>,
-}
-
-impl Received {
-    /// Returns whether the inspector has ended, and its last lines can still arrive.
-    pub(super) const fn is_unread(&self) -> bool {
-        self.has_ended && !self.is_complete
-    }
-
-    /// Adds the number of pods that share the work now. A rollout changes it only for a moment, so the most frequent one counts.
-    pub(super) fn add_peer_count(&mut self, pods: u32) {
-        if self.has_ended {
-            return;
-        }
-        *self.peer_counts.entry(pods).or_default() += 1;
-        let usual = self.peer_counts.iter().max_by_key(|(_, count)| **count).map_or(pods, |(pods, _)| *pods);
-        if self.inspection.usual_pods != usual {
-            Arc::make_mut(&mut self.inspection).usual_pods = usual;
-        }
-    }
-}
 
 /// Log of an inspector.
 pub(super) struct Log {
@@ -91,16 +26,7 @@ pub(super) struct Log {
     pub(super) pod: String,
     pub(super) container: String,
     pub(super) interval: Duration,
-    /// Whether faults wait for the readings.
-    pub(super) searches_residues: bool,
-    /// Resources of the monitor. The target can write to the log too, so others are ignored.
-    pub(super) resources: Vec<Resource>,
-    pub(super) redact: Redact,
-    pub(super) signals: Signals,
-    /// Notified for lines that should not wait for the next sample.
-    pub(super) news: Arc<Notify>,
-    /// Function that wakes the run.
-    pub(super) wake: Arc<dyn Fn() + Send + Sync>,
+    pub(super) parser: Parser,
 }
 
 /// Task that reads a log. Dropping this value stops it.
@@ -120,22 +46,7 @@ impl Drop for Reader {
 impl Log {
     pub(super) fn follow(self, inspection: Inspection) -> Reader {
         let id = inspection.id.clone();
-        let received = Arc::new(Mutex::new(Received {
-            inspection: Arc::new(inspection),
-            readings: Arc::default(),
-            confirmed_readings: Arc::default(),
-            is_stopping: false,
-            values: BTreeMap::new(),
-            heard_at: Instant::now(),
-            collections: Vec::new(),
-            profilings: Vec::new(),
-            starvations: Vec::new(),
-            error: None,
-            is_starting: true,
-            has_ended: false,
-            is_complete: false,
-            peer_counts: BTreeMap::new(),
-        }));
+        let received = Arc::new(Mutex::new(Received::new(inspection)));
         Reader { id, task: fair::spawn(self.run(received.clone())), received }
     }
 
@@ -146,7 +57,7 @@ impl Log {
             let failure = self.read(&mut until, &received).await.err();
             if is_last && failure.as_ref().is_none_or(|it| !it.class.is_transient()) {
                 received.lock().is_complete = true;
-                return self.news.notify_one();
+                return self.parser.news.notify_one();
             }
             let failure = failure.filter(|it| !matches!(it.class, Class::NotFound | Class::Invalid));
             received.lock().error =
@@ -158,7 +69,7 @@ impl Log {
     async fn read(&self, until: &mut DateTime<Utc>, received: &Mutex<Received>) -> Result<(), ApiFailure> {
         // These lines include the latest series of each resource.
         let samples = MAX_SERIES_INTERVAL.as_secs() / self.interval.as_secs().max(1);
-        let lines = if self.searches_residues { samples * MAX_LINES_PER_SAMPLE } else { samples };
+        let lines = if self.parser.searches_residues { samples * MAX_LINES_PER_SAMPLE } else { samples };
         let tail_lines = Some(i64::try_from(lines).unwrap_or(0) + 56);
         let params =
             LogParams { container: Some(self.container.clone()), follow: true, tail_lines, ..LogParams::default() };
@@ -170,120 +81,9 @@ impl Log {
                 && let Ok(line) = serde_json::from_str(&line)
             {
                 *until = at;
-                self.add(line, at, &mut received.lock());
+                self.parser.add(line, at, clock::now(), &mut received.lock());
             }
         }
         Ok(())
-    }
-
-    fn add(&self, line: Line, written_at: DateTime<Utc>, received: &mut Received) {
-        received.heard_at = Instant::now();
-        match line {
-            Line::Sample { runtime, is_starting, mut values, cpu } => {
-                if let Some(sample) = cpu.filter(CpuSample::is_valid)
-                    && Arc::make_mut(&mut received.readings).add_cpu(sample)
-                    && let Some(new) = starvation::find(&received.inspection.pod, &sample)
-                {
-                    starvation::add(&mut received.starvations, new);
-                }
-                values.retain(|resource, _| self.resources.contains(resource));
-                received.values = values;
-                if received.inspection.runtime != runtime || received.is_starting != is_starting {
-                    Arc::make_mut(&mut received.inspection).runtime = runtime;
-                    received.is_starting = is_starting;
-                    self.news.notify_one();
-                }
-            }
-            Line::Series(series) if self.resources.contains(&series.resource) => {
-                if received.inspection.series(&series.resource).is_none() {
-                    self.news.notify_one();
-                }
-                let all_series = &mut Arc::make_mut(&mut received.inspection).all_series;
-                all_series.retain(|known| known.resource != series.resource);
-                all_series.push(self.clean(series));
-                all_series.sort_by(|one, other| one.resource.cmp(&other.resource));
-            }
-            Line::Series(_) => {}
-            Line::Readings(new) => {
-                let readings = Arc::make_mut(&mut received.readings);
-                readings.compare_clocks(written_at, clock::now());
-                let is_valid = |it: &Reading| self.resources.contains(&it.resource) && it.total.abs() < MAX_VALUE;
-                new.into_iter().filter(is_valid).for_each(|reading| readings.add(self.clean_reading(reading)));
-                if self.searches_residues {
-                    self.news.notify_one();
-                }
-            }
-            Line::Waits(waits) => {
-                let waits = Waits { pod: received.inspection.pod.clone(), ..self.clean_waits(waits) };
-                Arc::make_mut(&mut received.readings).waits = Some(waits);
-            }
-            Line::Collection { at, milliseconds } => {
-                Arc::make_mut(&mut received.inspection).pause_milliseconds = milliseconds;
-                if received.collections.len() < MAX_COLLECTIONS {
-                    received.collections.push(Collection { pod: received.inspection.pod.clone(), at, milliseconds });
-                }
-            }
-            Line::CpuProfile { at, milliseconds, profile } => {
-                let time = [at.timestamp_millis(), at.timestamp_millis() + i64::from(milliseconds)].into();
-                let is_new = Arc::make_mut(&mut received.readings).add_cpu_profile(time, self.clean_profile(profile));
-                if is_new && received.profilings.len() < MAX_COLLECTIONS {
-                    received.profilings.push(Profiling { pod: received.inspection.pod.clone(), at, milliseconds });
-                }
-            }
-            Line::Signal { name, at, state } => {
-                self.signals.report(&received.inspection, &name, at, state);
-                self.news.notify_one();
-                (self.wake)();
-            }
-        }
-    }
-
-    /// Limits the size of a string from the pod, and removes the values of Secrets from it.
-    fn clean_text(&self, text: &mut String, limit: usize) {
-        *text = text::cut(&text::printable(&(self.redact)(std::mem::take(text))), limit);
-    }
-
-    fn clean_site(&self, name: &mut String, stack: &mut Vec<Frame>) {
-        stack.truncate(ResourceSeries::MAX_FRAMES);
-        stack.shrink_to_fit();
-        let names = stack.iter_mut().flat_map(|frame| [&mut frame.function, &mut frame.file]);
-        names.chain([name]).for_each(|name| self.clean_text(name, ResourceSeries::MAX_NAME_BYTES));
-    }
-
-    fn clean(&self, mut series: ResourceSeries) -> ResourceSeries {
-        series.sites.truncate(ResourceSeries::MAX_SITES);
-        series.sites.iter_mut().for_each(|site| self.clean_site(&mut site.name, &mut site.stack));
-        series.gap.iter_mut().for_each(|gap| self.clean_text(&mut gap.message, text::MESSAGE));
-        series
-    }
-
-    fn clean_reading(&self, mut reading: Reading) -> Reading {
-        reading.changes.retain(|it| it.amount.abs().max(it.objects.unwrap_or(0.0).abs()) < MAX_VALUE);
-        reading.changes.truncate(Reading::MAX_CHANGES);
-        reading.changes.shrink_to_fit();
-        reading.changes.iter_mut().for_each(|it| self.clean_text(&mut it.site, ResourceSeries::MAX_NAME_BYTES));
-        reading.at = reading.at.clamp(0, DateTime::<Utc>::MAX_UTC.timestamp_millis());
-        reading
-    }
-
-    fn clean_profile(&self, mut profile: CpuProfile) -> CpuProfile {
-        profile.seconds = profile.seconds.clamp(0.0, MAX_VALUE);
-        profile.functions.retain(|function| (0.0..=profile.seconds).contains(&function.seconds));
-        profile.keep_largest();
-        profile.functions.shrink_to_fit();
-        let names = profile.functions.iter_mut().flat_map(|it| [&mut it.function, &mut it.file]);
-        names.for_each(|name| self.clean_text(name, ResourceSeries::MAX_NAME_BYTES));
-        profile
-    }
-
-    fn clean_waits(&self, mut waits: Waits) -> Waits {
-        for groups in [&mut waits.connections, &mut waits.stacks] {
-            groups.truncate(Waits::MAX_GROUPS);
-            groups.shrink_to_fit();
-            for group in groups {
-                self.clean_site(&mut group.name, &mut group.stack);
-            }
-        }
-        waits
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Container;
 
-use super::reader::Received;
+use super::lines::Received;
 use crate::ephemeral::Target;
 use soak_api::{
     checkpoint::{Resource, Runtime},

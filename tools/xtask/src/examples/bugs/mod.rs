@@ -1,11 +1,12 @@
-//! `cargo xtask bench bugs`: soaks services around libraries that have shipped a bug, with `init --faults all` and no edit.
+//! `cargo xtask bench bugs`: soaks services around libraries that have shipped a bug, and ordinary ones, with the shortest soak of
+//! `init --faults all` and no edit.
 //!
 //! This folder may use the cluster, the images and generated soaks.
 
 pub(super) mod images;
 mod pair;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -19,6 +20,8 @@ use pair::{Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
+/// Smallest duration with all faults.
+const DURATION: &str = "8m";
 /// Pairs that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
 const ALONE: [&str; 2] = ["coredis-spin", "spring-security-cancel"];
 
@@ -34,7 +37,7 @@ struct Soak<'a> {
 pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Result<Value> {
     let pairs = Pair::read_all()?;
     let soaks = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Soak { pair, variant }));
-    let mut soaks: Vec<Soak<'_>> = soaks.collect();
+    let mut soaks: Vec<Soak<'_>> = soaks.filter(|soak| soak.pair.has(soak.variant)).collect();
     for name in names {
         let known = || pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(", ");
         ensure!(soaks.iter().any(|it| it.has_name(name)), "pair {name} does not exist; must be one of {}", known());
@@ -76,20 +79,28 @@ impl Case for Soak<'_> {
     }
 
     fn arguments(&self) -> (&str, Vec<String>) {
-        ("app", ["--faults", "all", "--path", self.pair.setting("ROUTE")].map(String::from).into())
+        ("app", ["--faults", "all", "--duration", DURATION, "--path", self.pair.setting("ROUTE")].map(String::from).into())
     }
 }
 
 fn figures(results: &[(Soak<'_>, Outcome)]) -> Value {
-    let right = |variant| results.iter().filter(|(case, it)| case.variant == variant && case.is_right(it)).count();
+    let (ordinary, libraries): (Vec<_>, Vec<_>) = results.iter().partition(|(case, _)| case.pair.is_ordinary);
+    let right = |variant| libraries.iter().filter(|(case, it)| case.variant == variant && case.is_right(it)).count();
+    let healthy = results.iter().filter(|(case, _)| case.variant == Variant::Fixed);
+    let mut healthy: Vec<u64> = healthy.map(|(_, outcome)| outcome.seconds).collect();
+    healthy.sort_unstable();
+    let median = healthy.get(healthy.len() / 2).map(|seconds| Duration::from_secs(*seconds).as_secs_f64());
     let wrong = results.iter().filter(|(case, outcome)| !case.is_right(outcome));
     let missed = wrong.map(|(case, it)| format!("{}: {}: {}", case.name(), it.verdict, it.first_sentence));
     let run = |(Soak { pair, variant }, it): &(Soak<'_>, Outcome)| json!({"pair": pair.name, "variant": variant.name(), "verdict": it.verdict, "seconds": it.seconds, "firstSentence": it.first_sentence});
     json!({
         "bench": NAME,
-        "pairs": results.iter().map(|(case, _)| &case.pair.name).collect::<BTreeSet<_>>().len(),
+        "pairs": libraries.iter().map(|(case, _)| &case.pair.name).collect::<BTreeSet<_>>().len(),
         "brokenFound": right(Variant::Broken),
         "fixedSucceeded": right(Variant::Fixed),
+        "ordinary": ordinary.len(),
+        "ordinaryRight": ordinary.iter().filter(|(case, outcome)| case.is_right(outcome)).count(),
+        "medianHealthyMinutes": median.map(|seconds| (seconds / 6.0).round() / 10.0),
         "manualEdits": results.iter().filter(|(_, outcome)| !outcome.needs_no_edit()).count(),
         "longestMinutes": results.iter().map(|(_, outcome)| outcome.seconds.div_ceil(60)).max(),
         "runs": results.iter().map(run).collect::<Vec<_>>(),

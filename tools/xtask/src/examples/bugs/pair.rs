@@ -1,4 +1,5 @@
 //! Folders in `examples/bugs`. Each has a small service around a library, with a release that has a bug and one that fixes it.
+//! Those in `examples/ordinary` have the default settings of common drivers. If these have a finding, the fixed variant follows its advice.
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
@@ -6,6 +7,9 @@ use anyhow::{Context, Result, bail};
 use regex::Regex;
 
 use crate::workspace;
+
+const LIBRARIES: &str = "examples/bugs";
+const ORDINARY: &str = "examples/ordinary";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Variant {
@@ -36,26 +40,32 @@ pub(super) enum Runtime {
 pub(super) struct Pair {
     pub(super) name: String,
     pub(super) runtime: Runtime,
+    pub(super) is_ordinary: bool,
+    directory: PathBuf,
     settings: BTreeMap<String, String>,
-    finds: Regex,
+    /// Pattern for the sentence about the broken variant. Unset if there is none.
+    finds: Option<Regex>,
 }
 
 impl Pair {
     pub(super) fn read_all() -> Result<Vec<Self>> {
         let mut all = Vec::new();
-        for entry in fs::read_dir(workspace::root().join("examples/bugs"))? {
-            let entry = entry?;
-            if entry.path().is_dir() {
-                let name = entry.file_name().to_string_lossy().into_owned();
-                all.push(Self::read(&name).with_context(|| format!("failed to read examples/bugs/{name}"))?);
+        for parent in [LIBRARIES, ORDINARY] {
+            for entry in fs::read_dir(workspace::root().join(parent))? {
+                let entry = entry?;
+                if entry.path().is_dir() {
+                    let name = entry.file_name().to_string_lossy().into_owned();
+                    all.push(Self::read(parent, &name).with_context(|| format!("failed to read {parent}/{name}"))?);
+                }
             }
         }
         all.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(all)
     }
 
-    fn read(name: &str) -> Result<Self> {
-        let text = workspace::read(&format!("examples/bugs/{name}/bug.env"))?;
+    fn read(parent: &str, name: &str) -> Result<Self> {
+        let directory = workspace::root().join(parent).join(name);
+        let text = fs::read_to_string(directory.join("bug.env"))?;
         let lines = text.lines().filter_map(|line| line.split_once('='));
         let settings: BTreeMap<_, _> =
             lines.map(|(key, value)| (key.to_owned(), value.trim_matches('"').to_owned())).collect();
@@ -66,8 +76,12 @@ impl Pair {
             Some("python") => Runtime::Python,
             _ => bail!("RUNTIME must be go, java, node or python"),
         };
-        let finds = Regex::new(settings.get("FINDS").context("FINDS is required")?)?;
-        Ok(Self { name: name.to_owned(), runtime, settings, finds })
+        let finds = settings.get("FINDS").map(|pattern| Regex::new(pattern)).transpose()?;
+        Ok(Self { name: name.to_owned(), runtime, is_ordinary: parent == ORDINARY, directory, settings, finds })
+    }
+
+    pub(super) fn has(&self, variant: Variant) -> bool {
+        variant == Variant::Fixed || self.finds.is_some()
     }
 
     /// Returns a value of `bug.env`, or an empty string.
@@ -76,7 +90,7 @@ impl Pair {
     }
 
     pub(super) fn sources(&self) -> PathBuf {
-        workspace::root().join("examples/bugs").join(&self.name).join("app")
+        self.directory.join("app")
     }
 
     pub(super) fn packages(&self, variant: Variant) -> Vec<&str> {
@@ -89,13 +103,14 @@ impl Pair {
     }
 
     pub(super) fn manifests(&self, variant: Variant) -> Result<String> {
-        let text = workspace::read(&format!("examples/bugs/{}/workload.yaml", self.name))?;
+        let text = fs::read_to_string(self.directory.join("workload.yaml"))?;
+        let text = text.replace("@SETTING@", self.setting(&format!("{}_SETTING", variant.name().to_uppercase())));
         Ok(text.replace("@IMAGE@", &self.image(variant)).replace("@VARIANT@", variant.name()))
     }
 
     /// Returns whether a sentence names the bug, and one of its faults if it needs one.
     pub(super) fn is_named_by(&self, sentence: &str) -> bool {
-        self.finds.is_match(sentence)
+        self.finds.as_ref().is_some_and(|pattern| pattern.is_match(sentence))
             && self.setting("FAULT").split(" or ").any(|fault| sentence.to_lowercase().contains(fault))
     }
 }

@@ -1,0 +1,183 @@
+//! Gives a recording to the engine, second by second.
+//!
+//! The system under test can't react, so each step starts at its recorded time. If the engine is ready earlier, it waits. If it needs
+//! a step or a time that the recording doesn't have, the replay fails instead of guessing.
+//!
+//! This folder may use the engine and the recordings, and does no I/O.
+
+mod monitors;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use anyhow::{Context, Result, bail, ensure};
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::recording::{Attempt, Recording};
+use monitors::Monitors;
+use soak_api::{
+    Reason, RunState, SoakRun,
+    checkpoint::{OutputValue, SectionKind, StepKey, StepStatus, Worker},
+    names::FINALIZER,
+    spec::step::InjectStep,
+};
+use soak_plan::{
+    Effect, Observations, Plan, RecordObservation, StepObservation, StepResult, Validation, WorkerObservation,
+    WorkerState, object_key,
+};
+
+/// Time by which the engine can be behind the recording. It counts the ticks of a load every five seconds, at other moments than it did.
+const TOLERANCE: TimeDelta = TimeDelta::seconds(7);
+/// Maximum number of decisions at one time.
+const MAX_DECISIONS: usize = 32;
+
+struct Replay<'a> {
+    recording: &'a Recording,
+    plan: &'a Plan,
+    run: SoakRun,
+    monitors: Monitors<'a>,
+    stopped_steps: BTreeSet<StepKey>,
+    stopped_workers: BTreeSet<u32>,
+    deleted_objects: Vec<String>,
+}
+
+/// Returns the final status of the run of a recording.
+pub fn replay(recording: &Recording) -> Result<RunState> {
+    let plan = Plan::parse(&recording.run.spec).map_err(|error| anyhow::anyhow!("the spec is invalid: {error}"))?;
+    let mut run = recording.run.clone();
+    run.metadata.finalizers = Some(vec![FINALIZER.into()]);
+    let mut replay = Replay {
+        recording,
+        plan: &plan,
+        run,
+        monitors: Monitors::new(&plan, recording),
+        stopped_steps: BTreeSet::new(),
+        stopped_workers: BTreeSet::new(),
+        deleted_objects: Vec::new(),
+    };
+    let seconds = (0..).map(|second| recording.started_at + TimeDelta::seconds(second));
+    let mut times: BTreeSet<DateTime<Utc>> = seconds.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
+    times.extend(recording.attempts.iter().map(|attempt| attempt.started_at));
+    for now in times {
+        replay.advance(now)?;
+        if let Some(status) = replay.run.status.take_if(|status| status.phase.is_final()) {
+            return Ok(status);
+        }
+    }
+    bail!("the run needs longer than the recording: {}", replay.run.status.unwrap_or_default().message)
+}
+
+impl Replay<'_> {
+    /// Decides until nothing starts, stops or is deleted.
+    fn advance(&mut self, now: DateTime<Utc>) -> Result<()> {
+        self.monitors.advance(now);
+        for _ in 0..MAX_DECISIONS {
+            let mut decision = soak_engine::decide(Ok(self.plan), &self.run, &self.observe(now)?, now);
+            if !self.align(&mut decision.status, now)? {
+                return Ok(());
+            }
+            let mut has_changed = decision.status.live_steps() != self.live_steps();
+            self.run.status = Some(decision.status);
+            for effect in decision.effects {
+                has_changed |= match effect {
+                    Effect::StopStep(key) => self.stopped_steps.insert(key),
+                    Effect::StopWorker(number) => self.stopped_workers.insert(number),
+                    Effect::DeleteObject(object) => {
+                        self.deleted_objects.push(object_key(&object));
+                        true
+                    }
+                    Effect::StoreRecord => true,
+                    _ => false,
+                };
+            }
+            if !has_changed {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn live_steps(&self) -> Vec<StepKey> {
+        self.run.status.as_ref().map(RunState::live_steps).unwrap_or_default()
+    }
+
+    /// Gives the steps that a decision has started their recorded times. Returns false if such a time is still to come.
+    fn align(&self, status: &mut RunState, now: DateTime<Utc>) -> Result<bool> {
+        let known = self.live_steps();
+        for key in status.live_steps().into_iter().filter(|key| !known.contains(key)) {
+            let started_at = self.find(&key)?.started_at;
+            if now < started_at {
+                return Ok(false);
+            }
+            let late = (now - started_at).num_seconds();
+            ensure!(now - started_at <= TOLERANCE, "the run waits {late} s longer than the recording before {}", name(&key));
+            find_step(status, &key).context("a live step has no status")?.started_at = Some(started_at);
+        }
+        Ok(true)
+    }
+
+    fn find(&self, key: &StepKey) -> Result<&Attempt> {
+        let attempt = self.recording.attempts.iter().find(|attempt| attempt.has_key(key));
+        attempt.with_context(|| format!("the run needs {}, which the recording doesn't have", name(key)))
+    }
+
+    fn observe(&mut self, now: DateTime<Utc>) -> Result<Observations> {
+        let status = self.run.status.as_ref();
+        let section = status.and_then(|status| status.current_section.as_ref());
+        let steps = self.live_steps().into_iter().map(|key| Ok((key.clone(), self.observe_step(&key, now)?)));
+        let workers = status.into_iter().flat_map(RunState::workers);
+        let stored = RecordObservation::Stored { digest: "replay".into() };
+        Ok(Observations {
+            steps: steps.collect::<Result<_>>()?,
+            workers: workers.map(|worker| (worker.number, self.observe_worker(worker, now))).collect(),
+            monitors: self.monitors.observe(status.map_or(&[], RunState::monitors)),
+            validation: Some(Validation::Accepted),
+            record_section: section.map_or((SectionKind::Cycle, 0), |it| (it.section, it.cycle)),
+            record: stored.clone(),
+            summary: stored,
+            deleted_objects: self.deleted_objects.clone(),
+            ..Observations::default()
+        })
+    }
+
+    fn observe_step(&self, key: &StepKey, now: DateTime<Utc>) -> Result<StepObservation> {
+        let attempt = self.find(key)?;
+        let since = attempt.injected_at.filter(|at| *at <= now);
+        let unready = self.recording.unready_pods.iter().rfind(|(at, _)| *at <= now);
+        let unready = unready.iter().flat_map(|(_, pods)| pods).filter(|pod| attempt.targets.contains(pod)).count();
+        let awaits_load = self.plan.step(key.section, &key.phase, &key.step).is_some_and(|it| it.load_recovery.is_some());
+        if let Some(end) = attempt.end.as_ref().filter(|end| end.at <= now) {
+            let was_stopped = end.failure.as_ref().is_some_and(|failure| failure.reason == Reason::Aborted);
+            if !was_stopped || self.stopped_steps.contains(key) {
+                let (failure, mut outputs) = (end.failure.clone(), end.outputs.clone());
+                if awaits_load {
+                    outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready.try_into()?));
+                }
+                let result = StepResult { failure, outputs, running_at: since, ..StepResult::default() };
+                return Ok(StepObservation::Finished(result));
+            }
+            ensure!(now - end.at <= TOLERANCE, "the run needs {} for longer than the recording", name(key));
+        }
+        let message = String::new();
+        if awaits_load && unready > 0 {
+            return Ok(StepObservation::NotReady { since, message });
+        }
+        Ok(StepObservation::Running { since, message })
+    }
+
+    fn observe_worker(&self, worker: &Worker, now: DateTime<Utc>) -> WorkerObservation {
+        let is_stopping = self.stopped_workers.contains(&worker.number);
+        let all = self.recording.workers.get(&worker.number).into_iter().flatten();
+        let printed = all.take_while(|(at, tick)| *at <= now && (is_stopping || tick.end.is_none()));
+        let ticks = printed.filter(|(_, tick)| tick.number > worker.last_tick).map(|(_, tick)| Arc::new(tick.clone()));
+        WorkerObservation { state: WorkerState::Running, ticks: ticks.collect(), is_full: false, is_stopping }
+    }
+}
+
+fn find_step<'a>(status: &'a mut RunState, key: &StepKey) -> Option<&'a mut StepStatus> {
+    let phase = status.current_section.as_mut()?.phases.iter_mut().find(|phase| phase.name == key.phase)?;
+    phase.steps.iter_mut().find(|step| step.name == key.step)
+}
+
+fn name(StepKey { cycle, phase, step, attempt, .. }: &StepKey) -> String {
+    format!("attempt {attempt} of {phase}/{step} in cycle {cycle}")
+}
