@@ -20,7 +20,7 @@ pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its grow
 pub(crate) const NO_PEERS: &str =
     "nothing, if they need none; otherwise, request a path that needs one with init --path";
 pub(crate) const SHORTFALL: &str = "remove the reason, because the recovery from this fault is untested";
-pub(crate) const REJECTED: &str = "give these requests credentials and IDs that the application accepts";
+pub(crate) const REJECTED: &str = "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
 
 /// Advice for one finding.
 pub(crate) struct Advice {

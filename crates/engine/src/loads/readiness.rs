@@ -21,6 +21,8 @@ const SILENT_TIME: i64 = 15_000;
 const DRAIN_TIME: TimeDelta = TimeDelta::minutes(1);
 /// Minimum number of requests for `stopAtFailureRate`.
 const MIN_REQUESTS: u64 = 10;
+/// Maximum number of failing requests that a message names.
+const MAX_NAMED: usize = 6;
 
 impl Decision<'_, '_> {
     /// Records which requests have succeeded, until the load has worked.
@@ -88,15 +90,18 @@ impl Decision<'_, '_> {
             Some(common) if self.checks_each_name() => common.requests.len(),
             _ => 1,
         };
-        let failing = self.load.first_requests.iter().find(|(_, has_succeeded)| !**has_succeeded);
-        match failing {
+        let first = &self.load.first_requests;
+        let failing: Vec<&str> = first.iter().filter(|(_, has_succeeded)| !**has_succeeded).map(|(name, _)| &**name).collect();
+        // A request that never ends shows only at its timeout, and one verdict should name all that fail.
+        let is_complete = first.len() >= expected || elapsed >= SILENT_TIME;
+        match failing[..] {
             // The failures can be the effect of the fault.
             _ if !self.faults.is_empty() => {}
-            Some((name, _)) if elapsed >= FAILING_TIME || is_done => {
-                let name = if name.is_empty() { String::new() } else { format!(" with the name {name}") };
-                return self.fail(&format!("none of the first requests{name} succeeded{}", self.describe_error()));
+            [] if is_complete => {}
+            [_, ..] if is_complete && elapsed >= FAILING_TIME || is_done => {
+                let message = describe_failing(&failing, failing.len() < first.len());
+                return self.fail(&format!("{message}{}", self.describe_error()));
             }
-            None if self.load.first_requests.len() >= expected || elapsed >= SILENT_TIME => {}
             _ => return,
         }
         self.load.has_worked = true;
@@ -139,4 +144,21 @@ impl Decision<'_, '_> {
         let error = self.added.last_error.as_ref().or(self.load.totals.last_error.as_ref());
         error.map_or_else(String::new, |error| format!(": {error}"))
     }
+}
+
+/// Names the requests that have never succeeded. If others have, the load can do without them.
+fn describe_failing(names: &[&str], have_others_succeeded: bool) -> String {
+    let listed = &names[..names.len().min(MAX_NAMED)];
+    let others = if names.len() > MAX_NAMED { format!(" and {} more", names.len() - MAX_NAMED) } else { String::new() };
+    let subject = match listed {
+        [""] => String::new(),
+        [name] => format!(" with the name {name}"),
+        _ => format!(" with the names {}{others}", listed.join(", ")),
+    };
+    let fix = if have_others_succeeded {
+        format!(" (to go without, remove them from the load, as --exclude {} does for --openapi)", listed.join(","))
+    } else {
+        String::new()
+    };
+    format!("none of the first requests{subject} succeeded{fix}")
 }

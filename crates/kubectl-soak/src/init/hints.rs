@@ -1,6 +1,6 @@
 //! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
 
-use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release};
+use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release, traffic::Request};
 use soak_api::gitops::Tool;
 use soak_findings::words;
 
@@ -19,6 +19,10 @@ impl Design<'_> {
             (None, Ok(traffic)) => traffic.describe(),
             (None, Err(cause)) => format!("The soak sends no load and tests no work, because {cause}."),
         }];
+        let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
+        if is_http && self.script.is_none() && !self.shape.has_paths() {
+            lines.push("That path tests little of the application. Name the requests of your users with --path or --openapi.".into());
+        }
         lines.extend(
             self.outage()
                 .or_else(|| self.rollout_outage())

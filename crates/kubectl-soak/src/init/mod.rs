@@ -2,6 +2,7 @@
 //!
 //! Only [`Workload`] and the source of a description use the cluster. This folder may use the quoting of roles.
 
+mod container;
 mod credentials;
 mod dependencies;
 mod faults;
@@ -30,7 +31,7 @@ use soak_plan::schedule::CronSchedule;
 use timetable::Timetable;
 use traffic::Traffic;
 
-pub use options::Shape;
+pub use options::{Shape, Test};
 pub use workload::{Workload, WorkloadRef};
 
 /// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
@@ -110,7 +111,7 @@ impl<'a> Design<'a> {
                 workload.kind, workload.name
             ));
         }
-        let traffic = match ports::choose(workload, shape.port.as_deref()) {
+        let traffic = match ports::choose(workload, shape) {
             Err(problem) if shape.port.is_some() => return Err(format!("--port: {problem}")),
             Err(problem) if !shape.path.is_empty() => return Err(format!("--path: {problem}")),
             Err(problem) if shape.openapi.is_some() => return Err(format!("--openapi: {problem}")),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::{
     credentials::{SecretHeader, SecretKey},
     faults::Selection,
-    openapi::Method,
+    openapi::{Method, Pattern},
     script::{Script, Tool},
 };
 use soak_api::{Duration, spec::load::MAX_RATE};
@@ -13,12 +13,12 @@ use soak_api::{Duration, spec::load::MAX_RATE};
 /// Options that adapt the soak.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Shape {
-    /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. Defaults to 5m, to about 10m with --new-image,
-    /// and to about 16m with --faults all, which needs at least 8m.
+    /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. All faults need 8m, which is the default of test.
+    /// For init, it defaults to 5m, and to about 16m with --faults all. With --new-image, it defaults to about 10m.
     #[arg(long)]
     pub duration: Option<Duration>,
     /// Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill.
-    /// A minus leaves one out, as in all,-burst. Defaults to restart,kill, and to no fault with --new-image.
+    /// A minus leaves one out, as in all,-burst. Defaults to all for test, to restart,kill for init, and to no fault with --new-image.
     #[arg(long, value_name = "LIST", allow_hyphen_values = true)]
     pub faults: Option<Selection>,
     /// Image of a release. The soak rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
@@ -27,9 +27,9 @@ pub struct Shape {
     /// Intended change of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price".
     #[arg(long, value_name = "CHANGE", requires = "new_image", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub accept: Vec<String>,
-    /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
-    #[arg(long, value_name = "CRON")]
-    pub schedule: Option<String>,
+    /// Container of the application. Defaults to the one that serves the clients, or whose repository --new-image names.
+    #[arg(long, value_name = "NAME")]
+    pub container: Option<String>,
     /// Number of requests per second. With 0, the soak sends no load. Defaults to 50 for each of up to four replicas, and to 5 for plain TCP.
     #[arg(long, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)), conflicts_with = "script")]
     pub rate: Option<u32>,
@@ -41,12 +41,25 @@ pub struct Shape {
     #[arg(long, conflicts_with = "script")]
     pub path: Vec<String>,
     /// Description of the API whose operations the load sends: a file, or a path of the service such as /openapi.json. It can have the
-    /// version 2.0, 3.0 or 3.1, as JSON or YAML.
+    /// version 2.0, 3.0, 3.1 or 3.2, as JSON or YAML.
     #[arg(long, value_name = "FILE|PATH", conflicts_with = "script")]
     pub openapi: Option<String>,
     /// Methods of the operations that the load sends, separated by commas. Defaults to GET,HEAD.
     #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
     pub methods: Vec<Method>,
+    /// Operations that the load may send, separated by commas: a path with all below it such as /items, an operation such as "GET /items", or a
+    /// tag. Defaults to all.
+    #[arg(long, value_name = "LIST", value_delimiter = ',', requires = "openapi")]
+    pub include: Vec<Pattern>,
+    /// Operations that the load leaves out, as in --include, or by the names of their requests.
+    #[arg(long, value_name = "LIST", value_delimiter = ',', requires = "openapi")]
+    pub exclude: Vec<Pattern>,
+    /// Start of the paths of all operations, such as /api/v1. Defaults to that in the description.
+    #[arg(long, value_name = "PATH", requires = "openapi")]
+    pub base_path: Option<String>,
+    /// Value of a parameter of the operations, such as realm=master. Can be repeated, and several values of one name take turns.
+    #[arg(long, value_name = "NAME=VALUE", requires = "openapi", value_parser = parse_parameter)]
+    pub parameter: Vec<(String, String)>,
     /// Key of a Secret with a bearer token for the requests of the load.
     #[arg(long, value_name = "SECRET/KEY", conflicts_with = "script")]
     pub token_from: Option<SecretKey>,
@@ -62,9 +75,56 @@ pub struct Shape {
     /// Image that runs the script. Defaults to the official one.
     #[arg(long, requires = "script")]
     pub image: Option<String>,
+    /// Resource whose leaks and residues are accepted, such as heap, or a part of the name of a function, class, file or peer. Can be repeated.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub ignore: Vec<String>,
+    /// Regular expression for lines of the log that are accepted. Can be repeated.
+    #[arg(long, value_name = "PATTERN", value_parser = parse_pattern)]
+    pub ignore_log: Vec<String>,
+    /// Cron schedule, which only `init` has.
+    #[arg(skip)]
+    pub schedule: Option<String>,
+    /// Settings that only `test` has.
+    #[arg(skip)]
+    pub test: Option<Test>,
+}
+
+/// Soak that `test` starts.
+#[derive(Clone, Debug)]
+pub struct Test {
+    /// End of the names of its objects, which makes them unique.
+    pub suffix: String,
+    pub stops_on_finding: bool,
+}
+
+fn parse_parameter(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once('=') {
+        Some((name, value)) if !name.is_empty() && !value.is_empty() => {
+            Ok((name.trim_matches(['{', '}']).to_owned(), value.to_owned()))
+        }
+        _ => Err("must be NAME=VALUE, such as realm=master"),
+    }
+}
+
+fn parse_pattern(text: &str) -> Result<String, String> {
+    match regex::Regex::new(text) {
+        Ok(pattern) if pattern.is_match("") => Err("must not match every line".into()),
+        Ok(_) => Ok(text.to_owned()),
+        Err(error) => Err(format!("must be a regular expression: {error}")),
+    }
 }
 
 impl Shape {
+    /// Returns whether the user has named the requests.
+    pub(super) const fn has_paths(&self) -> bool {
+        !self.path.is_empty() || self.openapi.is_some()
+    }
+
+    /// Returns whether the soak has all faults and the shortest duration by default.
+    pub(super) const fn is_short(&self) -> bool {
+        self.test.is_some() && self.new_image.is_none()
+    }
+
     pub(super) fn methods(&self) -> &[Method] {
         if self.methods.is_empty() { &[Method::Get, Method::Head] } else { &self.methods }
     }

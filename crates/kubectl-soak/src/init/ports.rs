@@ -6,7 +6,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt;
 
-use super::Workload;
+use super::{Shape, Workload, container};
 
 /// Words in the names of ports and Services for monitoring.
 const MONITORING: [&str; 17] = [
@@ -28,6 +28,9 @@ const MONITORING: [&str; 17] = [
     "stats",
     "telemetry",
 ];
+/// Words in the names of ports that only report the health. Their probes can be the load, but the paths of the user don't exist there.
+const PROBES: [&str; 9] =
+    ["actuator", "healthcheck", "liveness", "ping", "probe", "probes", "readiness", "ready", "status"];
 /// Words in the names of ports between the pods of a workload.
 const PEERS: [&str; 15] = [
     "bus",
@@ -71,21 +74,25 @@ pub(super) struct Port<'a> {
 }
 
 /// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.
-pub(super) fn choose<'a>(workload: &'a Workload, requested: Option<&str>) -> Result<Port<'a>, String> {
+pub(super) fn choose<'a>(workload: &'a Workload, shape: &Shape) -> Result<Port<'a>, String> {
+    let (requested, has_paths) = (shape.port.as_deref(), shape.has_paths());
     let all = find_all(workload);
     if all.is_empty() {
         return Err("no Service selects the pods".into());
     }
-    let is_candidate = |port: &Port<'_>| requested.map_or_else(|| port.is_for_clients(), |name| port.has_name(name));
+    let is_candidate = |port: &Port<'_>| match requested {
+        Some(name) => port.has_name(name),
+        None => port.is_for_clients() && !(has_paths && port.has_word(&PROBES)),
+    };
     let mut candidates: Vec<Port<'a>> = all.iter().copied().filter(is_candidate).collect();
-    candidates.sort_by_key(|port| (port.rank(), port.service.name_any() != workload.name));
+    candidates.sort_by_key(|port| (port.rank(has_paths), port.service.name_any() != workload.name));
     let Some(best) = candidates.first().copied() else {
         return Err(match requested {
             Some(name) => format!("no Service has the port {name}; the ports are {}", list(&all)),
             None => format!("no port seems to be for clients; choose one of {} with --port", list(&all)),
         });
     };
-    candidates.retain(|port| port.rank() == best.rank());
+    candidates.retain(|port| port.rank(has_paths) == best.rank(has_paths));
     if requested.is_none() && candidates.iter().any(|port| port.target != best.target) {
         return Err(format!("several ports can be for clients; choose one of {} with --port", list(&candidates)));
     }
@@ -95,6 +102,12 @@ pub(super) fn choose<'a>(workload: &'a Workload, requested: Option<&str>) -> Res
 /// Returns whether clients can reach the workload through a Service.
 pub(super) fn has_clients(workload: &Workload) -> bool {
     find_all(workload).iter().any(Port::is_for_clients)
+}
+
+/// Returns whether a container can be the one behind a port for clients. If no container declares that port, each one can.
+pub(super) fn serves_clients(workload: &Workload, container: &Container) -> bool {
+    let is_own = |port: &Port<'_>| port.container().is_none_or(|own| own.name == container.name);
+    find_all(workload).iter().any(|port| port.has_clients_name() && is_own(port))
 }
 
 fn find_all(workload: &Workload) -> Vec<Port<'_>> {
@@ -134,14 +147,24 @@ impl<'a> Port<'a> {
 
     /// Returns a probe of the port. Those that show its protocol come first, and then readiness probes.
     pub(super) fn probe(&self) -> Option<&'a Probe> {
-        let containers = self.workload.containers().iter();
-        let probes = containers.flat_map(|it| [&it.readiness_probe, &it.liveness_probe, &it.startup_probe]).flatten();
+        let probes = self.workload.containers().iter().flat_map(|container| self.probes_of(container));
+        probes.min_by_key(|probe| probe.tcp_socket.is_some())
+    }
+
+    fn probes_of(&self, container: &'a Container) -> Vec<&'a Probe> {
+        let probes = [&container.readiness_probe, &container.liveness_probe, &container.startup_probe];
         let is_own = |probe: &&Probe| {
             let port = probe.http_get.as_ref().map(|it| &it.port).or(probe.tcp_socket.as_ref().map(|it| &it.port));
             let number = port.and_then(|port| find_number(self.workload, port));
             number.or(probe.grpc.as_ref().map(|it| it.port)) == Some(self.target)
         };
-        probes.filter(is_own).min_by_key(|probe| probe.tcp_socket.is_some())
+        probes.into_iter().flatten().filter(is_own).collect()
+    }
+
+    /// Returns the container that declares the port, or that has a probe of it.
+    fn container(&self) -> Option<&'a Container> {
+        let with_probe = || self.workload.containers().iter().find(|container| !self.probes_of(container).is_empty());
+        self.declaration().map(|(container, _)| container).or_else(with_probe)
     }
 
     /// Returns the protocol from a probe, `appProtocol`, the name or the number, in this order.
@@ -196,20 +219,38 @@ impl<'a> Port<'a> {
         self.service.spec.as_ref().is_none_or(|spec| spec.publish_not_ready_addresses != Some(true))
     }
 
-    fn is_for_clients(&self) -> bool {
-        let main = self.workload.container().map(|container| &container.name);
-        let service = self.service.name_any();
-        self.respects_readiness()
-            && self.declaration().is_none_or(|(container, _)| Some(&container.name) == main)
-            && !self.names().chain([&*service]).any(|name| is_monitoring(self.workload, name))
-            && !self.names().flat_map(words).any(|word| PEERS.contains(&&*word))
+    fn has_word(&self, known: &[&str]) -> bool {
+        self.names().flat_map(words).any(|word| known.contains(&&*word))
     }
 
-    /// Returns the order of preference, in which the best port has the smallest value.
-    fn rank(&self) -> impl Ord + use<> {
+    /// Returns whether the names of the port and its Service allow that clients use it.
+    fn has_clients_name(&self) -> bool {
+        let service = self.service.name_any();
+        self.respects_readiness()
+            && !self.names().chain([&*service]).any(|name| is_monitoring(self.workload, name))
+            && !self.has_word(&PEERS)
+    }
+
+    fn is_of_main_container(&self) -> bool {
+        let main = self.workload.container().map(|container| &container.name);
+        self.container().is_none_or(|container| Some(&container.name) == main)
+    }
+
+    /// Returns whether clients use the port. That of a proxy leads to the main container too.
+    fn is_for_clients(&self) -> bool {
+        let is_of_helper = self.container().is_some_and(|it| container::is_helper(self.workload, it));
+        self.has_clients_name() && (self.is_of_main_container() || !is_of_helper)
+    }
+
+    /// Returns the order of preference, in which the best port has the smallest value. Paths need the port that says that it is for
+    /// HTTP, because many programs have a second one that only their probes use.
+    fn rank(&self, has_paths: bool) -> impl Ord + use<> {
         let protocol = self.protocol();
         let (is_unknown, is_encrypted) = (protocol == Protocol::Tcp, protocol == Protocol::Https);
-        (!self.respects_readiness(), self.is_headless(), self.probe().is_none(), is_unknown, is_encrypted)
+        let is_for_web = self.has_word(&["api", "http", "https", "web"]) || self.guess_protocol() != Protocol::Tcp;
+        let place = (!self.respects_readiness(), !self.is_of_main_container(), self.is_headless());
+        let is_internal = self.has_word(&PROBES) || self.has_word(&["internal"]);
+        (place, has_paths && is_internal, has_paths && !is_for_web, self.probe().is_none(), is_unknown, is_encrypted)
     }
 }
 
@@ -218,7 +259,7 @@ pub(super) fn is_monitoring(workload: &Workload, name: &str) -> bool {
     words(name).any(|word| MONITORING.contains(&&*word) && words(&workload.name).all(|own| own != word))
 }
 
-fn words(name: &str) -> impl Iterator<Item = String> {
+pub(super) fn words(name: &str) -> impl Iterator<Item = String> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase)
 }
 

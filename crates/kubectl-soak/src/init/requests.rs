@@ -55,18 +55,29 @@ pub(super) struct HttpRequest {
 pub(super) struct Requests {
     pub(super) all: Vec<HttpRequest>,
     variables: Vec<(String, Varying)>,
+    #[serde(skip)]
+    reserved: Vec<String>,
 }
 
 impl Requests {
     /// Adds a request, and makes its name valid and unique.
     pub(super) fn add(&mut self, request: HttpRequest) {
-        let words = request.name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+        self.all.push(HttpRequest { name: self.find_name(&request.name), ..request });
+    }
+
+    /// Returns the name that the next request with a title gets.
+    pub(super) fn find_name(&self, title: &str) -> String {
+        let words = title.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
         let words = words.collect::<Vec<_>>().join("-").to_ascii_lowercase();
         let start = text::head(&words, MAX_NAME).trim_end_matches('-');
-        let mut candidates =
-            [start.to_owned()].into_iter().chain((2..=MAX_REQUESTS).map(|number| format!("{start}-{number}")));
-        let name = candidates.find(|name| self.all.iter().all(|known| known.name != *name)).unwrap_or_default();
-        self.all.push(HttpRequest { name, ..request });
+        let mut candidates = [start.to_owned()].into_iter().chain((2..100).map(|number| format!("{start}-{number}")));
+        let is_free = |name: &String| !self.reserved.contains(name) && self.all.iter().all(|known| known.name != *name);
+        candidates.find(is_free).unwrap_or_default()
+    }
+
+    /// Keeps a name from being used.
+    pub(super) fn reserve(&mut self, name: String) {
+        self.reserved.push(name);
     }
 
     /// Adds the request for a value of `--path`, in which `{n}` and `{uuid}` vary.

@@ -14,7 +14,7 @@ fn shape(duration: &str) -> Shape {
     Shape { duration: Some(duration.parse().unwrap()), ..Shape::default() }
 }
 
-fn typed<T: DeserializeOwned>(object: Value) -> T {
+pub(super) fn typed<T: DeserializeOwned>(object: Value) -> T {
     serde_json::from_value(object).unwrap()
 }
 
@@ -46,6 +46,7 @@ pub(super) fn shop() -> Workload {
             service("web", "10.0.0.2", "shop"),
         ],
         budgets: vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}}))],
+        selected_container: None,
         config_maps: Vec::new(),
         inspection_obstacle: None,
         network_mode: inspection::NetworkMode::EphemeralContainer,
@@ -71,7 +72,7 @@ fn example(name: &str) -> Workload {
 }
 
 /// Returns a workload with one container and one Service.
-fn serving(ports: &Value) -> Workload {
+pub(super) fn serving(ports: &Value) -> Workload {
     let mut workload = shop();
     workload.pods.template.spec = typed(json!({"containers": [{"name": "main"}]}));
     let spec = json!({"selector": {"app": "shop"}, "ports": ports});

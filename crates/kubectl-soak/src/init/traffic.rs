@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{
     Shape,
-    openapi::{self, Document, Omissions, Wishes},
+    openapi::{self, Document, Omissions},
     ports::{Port, Protocol},
     requests::{Expectation, HttpRequest, MAX_REQUESTS, Requests, encode_path},
 };
@@ -108,6 +108,13 @@ impl Traffic {
                 [HttpRequest { path, method: None, .. }] => {
                     format!("The load gets {base_url}{path}. To change that, use --port and --path.")
                 }
+                all if !self.omissions.is_empty() => {
+                    let omitted: usize = self.omissions.values().map(Vec::len).sum();
+                    format!(
+                        "The load sends {} different requests to {base_url}, and leaves out {omitted} of the operations. To change that, use --include, --exclude and --parameter.",
+                        all.len()
+                    )
+                }
                 all => format!(
                     "The load sends {} different requests to {base_url}. To change that, use --port.",
                     all.len()
@@ -140,8 +147,7 @@ fn read_requests(shape: &Shape, description: Option<&Document>) -> Result<(Reque
         requests.add_path(&if is_only { ONLY_NAME.into() } else { format!("GET {path}") }, path);
     }
     let Some(document) = description else { return Ok((requests, Omissions::new())) };
-    let wishes = Wishes { methods: shape.methods(), headers: &shape.secret_headers() };
-    let omissions = openapi::add_requests(document, wishes, &mut requests);
+    let omissions = openapi::add_requests(document, shape, &mut requests)?;
     if requests.all.is_empty() {
         let reasons: Vec<&str> = omissions.keys().map(String::as_str).take(3).collect();
         let cause = if reasons.is_empty() { "the document has no paths".into() } else { reasons.join("; ") };

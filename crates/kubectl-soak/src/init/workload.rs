@@ -15,10 +15,9 @@ use kube::{Resource, api::ListParams, core::SelectorExt};
 use serde::de::DeserializeOwned;
 
 use super::{
-    Shape, dependencies,
+    Shape, container, dependencies,
     inspection::{self, NetworkMode},
     openapi::{self, Document},
-    ports::is_monitoring,
 };
 use crate::{
     cluster::{self, Cluster, ClusterError},
@@ -170,6 +169,8 @@ pub struct Workload {
     pub(super) pods: Pods,
     pub(super) services: Vec<Service>,
     pub(super) budgets: Vec<PodDisruptionBudget>,
+    /// Name of the main container, if the options select one.
+    pub(super) selected_container: Option<String>,
     /// ConfigMaps in the environment of the main container.
     pub(super) config_maps: Vec<ConfigMap>,
     /// Reason why a `podLeaks` monitor can't inspect the pods.
@@ -186,6 +187,7 @@ impl Workload {
     pub async fn read(
         cluster: &Cluster,
         WorkloadRef { kind, name }: &WorkloadRef,
+        shape: &Shape,
         operator_arguments: &[String],
     ) -> Result<Self, CliError> {
         let namespace = cluster.namespace().to_owned();
@@ -202,19 +204,21 @@ impl Workload {
         let services = cluster::list(&cluster.api(), "").await?;
         let budgets = cluster::list(&cluster.api(), "").await?;
         let (kind, name, config_maps) = (*kind, name.clone(), Vec::new());
-        let workload = Self {
+        let mut workload = Self {
             kind,
             name,
             namespace,
             pods,
             services,
             budgets,
+            selected_container: None,
             config_maps,
             inspection_obstacle: None,
             network_mode: NetworkMode::EphemeralContainer,
             proxy: None,
             description: None,
         };
+        workload.selected_container = container::select(&workload, shape).map_err(CliError::InvalidWorkload)?;
         let mut config_maps = Vec::new();
         for name in workload.container().into_iter().flat_map(dependencies::config_maps).collect::<BTreeSet<_>>() {
             // They only add suggestions, so the user needs no permission for them.
@@ -226,7 +230,7 @@ impl Workload {
         // A webhook adds the proxy, so the template seldom has it.
         let spec = pod.as_ref().and_then(|pod| pod.spec.as_ref()).or(workload.pod());
         let proxy = spec.and_then(mesh::proxy).map(str::to_owned);
-        Ok(Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload })
+        Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload }.with_description(cluster, shape).await
     }
 
     /// Returns one of the pods, if the user can list them.
@@ -238,14 +242,14 @@ impl Workload {
             .min_by_key(|pod| pod.metadata.deletion_timestamp.is_some())
     }
 
-    pub(super) fn owner(&self) -> Owner {
+    pub fn owner(&self) -> Owner {
         Owner { kind: self.kind.to_string(), name: self.name.clone() }
     }
 
     /// Adds the description of the API that `--openapi` names.
-    pub async fn with_description(self, cluster: &Cluster, shape: &Shape) -> Result<Self, CliError> {
+    async fn with_description(self, cluster: &Cluster, shape: &Shape) -> Result<Self, CliError> {
         let Some(source) = &shape.openapi else { return Ok(self) };
-        match openapi::source::read(cluster, &self, shape.port.as_deref(), source).await {
+        match openapi::source::read(cluster, &self, shape, source).await {
             Ok(document) => Ok(Self { description: Some(document), ..self }),
             Err(problem) => Err(CliError::InvalidWorkload(format!("--openapi: {source}: {problem}"))),
         }
@@ -260,18 +264,12 @@ impl Workload {
         self.pod().map_or(&[], |pod| &pod.containers)
     }
 
-    /// Returns the container of the application: the default one of kubectl, the one with the name of the application, or the first one
-    /// that is not only for monitoring.
+    /// Returns the container of the application.
     pub(super) fn container(&self) -> Option<&Container> {
-        let metadata = self.pods.template.metadata.as_ref();
-        let annotation = |key| metadata?.annotations.as_ref()?.get(key);
-        let label = |key| metadata?.labels.as_ref()?.get(key);
-        let default = annotation("kubectl.kubernetes.io/default-container");
-        let candidates =
-            [default, Some(&self.name), label("app.kubernetes.io/name"), label("app")].into_iter().flatten();
-        let named = candidates.filter_map(|name| self.containers().iter().find(|container| container.name == *name));
-        let others = self.containers().iter().filter(|container| !is_monitoring(self, &container.name));
-        named.chain(others).chain(self.containers()).next()
+        match &self.selected_container {
+            Some(name) => self.containers().iter().find(|container| container.name == *name),
+            None => container::find_main(self, self.containers().iter()),
+        }
     }
 
     pub(super) fn replicas(&self) -> u64 {

@@ -66,7 +66,7 @@ const MAX_IDLE_CONNECTIONS: usize = 4;
 const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(512).expect("not zero");
 
 /// Extension of a request that the API server forwards to a Service.
-pub(crate) const PROXY_REQUEST: &str = "service_proxy";
+pub const PROXY_REQUEST: &str = "service_proxy";
 
 const IMPERSONATE_USER: HeaderName = HeaderName::from_static("impersonate-user");
 

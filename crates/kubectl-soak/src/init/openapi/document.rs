@@ -3,6 +3,7 @@
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde_json::Value;
+use serde_saphyr::DuplicateKeyPolicy;
 
 use crate::input::text;
 use soak_api::text::cut;
@@ -35,8 +36,8 @@ impl Document {
         let version = document.root.get("openapi").or(document.root.get("swagger"));
         let version = version.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
         match version {
-            Some(version) if ["2.0", "3.0", "3.1"].iter().any(|known| version.starts_with(known)) => {}
-            Some(version) => return Err(format!("the version must be 2.0, 3.0 or 3.1, but is {}", cut(&version, 20))),
+            Some(version) if ["2.0", "3.0", "3.1", "3.2"].iter().any(|known| version.starts_with(known)) => {}
+            Some(version) => return Err(format!("the version must be 2.0, 3.0, 3.1 or 3.2, but is {}", cut(&version, 20))),
             None => {
                 return Err("the document has no field openapi or swagger, which each description of an API has".into());
             }
@@ -112,7 +113,10 @@ fn parse_text(text: &str) -> Result<Value, String> {
         max_depth: MAX_DEPTH, max_nodes: MAX_NODES, max_events: 2 * MAX_NODES, enforce_alias_anchor_ratio: false
     };
     // OpenAPI uses YAML 1.2, in which `no` is a string.
-    let options = serde_saphyr::options! { with_snippet: false, strict_booleans: true, budget: budget };
+    // Generators repeat keys, and as in JSON, the last value counts.
+    let options = serde_saphyr::options! {
+        with_snippet: false, strict_booleans: true, budget: budget, duplicate_keys: DuplicateKeyPolicy::LastWins
+    };
     serde_saphyr::from_str_with_options(text, options).map_err(|error| {
         let cause = cut(&error.to_string(), 2 * MAX_QUOTE);
         format!("the document is no valid YAML with at most {MAX_DEPTH} levels and {MAX_NODES} values: {cause}")

@@ -40,7 +40,7 @@ const FILLERS: [&str; 27] = [
     "v1",
 ];
 /// Length of the start of a text that is read, in bytes.
-const MAX_TEXT: usize = 200;
+pub(super) const MAX_TEXT: usize = 200;
 
 /// Thing that an operation ends.
 struct Harm {
@@ -124,7 +124,7 @@ fn to_command(name: &str) -> String {
 }
 
 /// Returns the words of a sentence or of a name in any style, in lowercase.
-fn words(text: &str) -> Vec<String> {
+pub(super) fn words(text: &str) -> Vec<String> {
     static WORD: LazyLock<Regex> =
         LazyLock::new(|| Regex::new("[A-Z]?[a-z][a-z0-9]*|[A-Z0-9]+").expect("the pattern is constant"));
     WORD.find_iter(text).map(|word| word.as_str().to_ascii_lowercase()).collect()

@@ -1,4 +1,4 @@
-//! Requests from the description of an API, in the versions 2.0, 3.0 and 3.1 of OpenAPI.
+//! Requests from the description of an API, in the versions 2.0 and 3.0 to 3.2 of OpenAPI.
 //!
 //! The crates for OpenAPI each read one version, and reject a document for a flaw in any part. A load needs only a few fields, which
 //! are nearly the same in all versions. Only [`source`] uses files and the cluster.
@@ -6,51 +6,98 @@
 mod document;
 mod harm;
 mod operation;
+mod selection;
 pub(super) mod source;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod values;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::requests::{MAX_REQUESTS, Requests};
-use operation::Draft;
+use super::{
+    Shape,
+    requests::{MAX_REQUESTS, Requests},
+};
+use operation::{Draft, Found};
+use soak_api::text;
 
 pub(super) use document::Document;
 pub use operation::Method;
+pub use selection::Pattern;
+
+/// Maximum number of tags that an error lists.
+const MAX_TAGS: usize = 40;
+const EXCLUDED: &str = "--exclude names it";
 
 /// Operations that the load leaves out, such as `POST /items`, by their reason.
 pub(super) type Omissions = BTreeMap<String, Vec<String>>;
 
-/// Choices of the user.
-#[derive(Clone, Copy)]
-pub(super) struct Wishes<'a> {
-    pub(super) methods: &'a [Method],
-    /// Names of the headers that come from Secrets.
-    pub(super) headers: &'a [&'a str],
-}
-
 /// Adds a request for each operation that can be sent, and returns the others.
-pub(super) fn add_requests(document: &Document, wishes: Wishes<'_>, requests: &mut Requests) -> Omissions {
+///
+/// # Errors
+///
+/// Returns an error if an option names something that the description doesn't have.
+pub(super) fn add_requests(document: &Document, shape: &Shape, requests: &mut Requests) -> Result<Omissions, String> {
+    let all = operation::read_all(document, shape);
+    let mut unknown = find_unknown_patterns(&all, shape)?;
     let mut omissions = Omissions::new();
-    let mut drafts: Vec<(String, Draft)> = Vec::new();
-    for (title, draft) in operation::read_all(document, wishes) {
+    let mut omit = |operation: &Found, reason: String| omissions.entry(reason).or_default().push(operation.title());
+    let mut drafts: Vec<(Found, Draft)> = Vec::new();
+    for (operation, draft) in all {
+        let is_named = |patterns: &[Pattern]| patterns.iter().any(|pattern| pattern.matches(&operation));
         match draft {
-            Ok(draft) => drafts.push((title, draft)),
-            Err(reason) => omissions.entry(reason).or_default().push(title),
+            _ if is_named(&shape.exclude) => omit(&operation, EXCLUDED.into()),
+            _ if !shape.include.is_empty() && !is_named(&shape.include) => {
+                omit(&operation, "--include doesn't name it".into());
+            }
+            Ok(draft) => drafts.push((operation, draft)),
+            Err(reason) => omit(&operation, reason),
         }
     }
-    // A request with an invented value reaches less of the application.
-    drafts.sort_by_key(|(_, draft)| draft.invented_values);
-    for (title, draft) in drafts {
-        let result = if requests.all.len() < MAX_REQUESTS {
-            draft.add_to(&title, requests)
+    if requests.all.len() + drafts.len() > MAX_REQUESTS {
+        drafts = selection::spread(drafts, |draft| draft.invented_values);
+    } else {
+        drafts.sort_by_key(|(_, draft)| draft.invented_values);
+    }
+    for (operation, draft) in drafts {
+        let name = requests.find_name(&operation.title());
+        let result = if shape.exclude.contains(&Pattern::Name(name.clone())) {
+            unknown.retain(|it| *it != name);
+            // The other requests keep the names that a verdict has shown.
+            requests.reserve(name);
+            Err(EXCLUDED.into())
+        } else if requests.all.len() < MAX_REQUESTS {
+            draft.add_to(&operation.title(), requests)
         } else {
-            Err(format!("a load has at most {MAX_REQUESTS} requests"))
+            Err(format!("a load has at most {MAX_REQUESTS} requests; to choose them, use --include and --exclude"))
         };
         if let Err(reason) = result {
-            omissions.entry(reason).or_default().push(title);
+            omit(&operation, reason);
         }
     }
-    omissions
+    match unknown.first() {
+        Some(name) => Err(format!("--exclude: no operation has the tag {name}, and no request has that name")),
+        None => Ok(omissions),
+    }
+}
+
+/// Checks that the options name parts of the description. Returns the names in `--exclude` that are no tags, which requests can still have.
+fn find_unknown_patterns(all: &[(Found, Result<Draft, String>)], shape: &Shape) -> Result<Vec<String>, String> {
+    let operations = || all.iter().map(|(operation, _)| operation);
+    let is_unknown = |pattern: &&Pattern| !operations().any(|operation| pattern.matches(operation));
+    if let Some(pattern) = shape.include.iter().find(is_unknown) {
+        let tags: BTreeSet<&str> = operations().flat_map(|it| &it.tags).map(String::as_str).collect();
+        let tags = tags.into_iter().take(MAX_TAGS).map(|tag| text::cut(tag, 64)).collect::<Vec<_>>().join(", ");
+        let tags = if tags.is_empty() { "a path starts with /".into() } else { format!("the tags are {tags}") };
+        return Err(format!("--include: no operation matches {pattern}; {tags}"));
+    }
+    if let Some((name, _)) = shape.parameter.iter().find(|(name, _)| !operations().any(|it| it.has_parameter(name))) {
+        return Err(format!("--parameter: no operation has the parameter {name}"));
+    }
+    let check = |pattern: &Pattern| match pattern {
+        Pattern::Name(name) => Ok(name.clone()),
+        _ => Err(format!("--exclude: no operation matches {pattern}")),
+    };
+    shape.exclude.iter().filter(is_unknown).map(check).collect()
 }

@@ -8,10 +8,13 @@ use serde_json::Value;
 use strum::VariantArray;
 
 use super::{
-    Document, Wishes, harm,
+    Document, harm, streams,
     values::{Chosen, Search},
 };
-use crate::init::requests::{Expectation, HttpRequest, Requests, UNSAFE_IN_URL, Varying};
+use crate::init::{
+    Shape,
+    requests::{Expectation, HttpRequest, Requests, UNSAFE_IN_URL, Varying},
+};
 use soak_api::text;
 use soak_load_config::escape;
 
@@ -23,8 +26,11 @@ const MAX_PATH: usize = 1_600;
 const MAX_BODY: usize = 4_096;
 const MAX_HEADER: usize = 1_024;
 const MAX_HEADERS: usize = 16;
-/// Types of responses that never end.
-const STREAMS: [&str; 3] = ["text/event-stream", "application/x-ndjson", "application/stream+json"];
+/// Headers that the specification tells clients to ignore as parameters.
+const IGNORED_HEADERS: [&str; 3] = ["Accept", "Authorization", "Content-Type"];
+/// Methods that a description can have, but that no load sends.
+const OTHER_METHODS: [&str; 2] = ["query", "trace"];
+const STREAM: &str = "the response is a stream without an end";
 
 /// Method of HTTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, strum::Display, VariantArray)]
@@ -45,6 +51,8 @@ pub enum Method {
 enum Place {
     Path,
     Query,
+    /// Only version 3.2 has this one.
+    Querystring,
     Header,
     Cookie,
     /// Only version 2.0 has the last two.
@@ -154,22 +162,51 @@ fn to_text(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Returns each operation with a title such as `GET /items`, and its request or the reason why it has none.
-pub(super) fn read_all(document: &Document, wishes: Wishes<'_>) -> Vec<(String, Result<Draft, String>)> {
+/// Operation of a description, as patterns see it.
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    /// Method in uppercase. Empty if the operations of the path can't be read.
+    pub(super) method: String,
+    pub(super) base_path: String,
+    pub(super) path: String,
+    pub(super) tags: Vec<String>,
+    pub(super) is_deprecated: bool,
+    parameters: Vec<String>,
+}
+
+impl Found {
+    /// Returns a name such as `GET /items`.
+    pub(super) fn title(&self) -> String {
+        format!("{} {}", self.method, text::cut(&self.path, text::MESSAGE)).trim_start().to_owned()
+    }
+
+    pub(super) fn has_parameter(&self, name: &str) -> bool {
+        let placeholder = format!("{{{name}}}");
+        self.parameters.iter().any(|it| it == name) || [&self.base_path, &self.path].iter().any(|it| it.contains(&placeholder))
+    }
+}
+
+/// Returns each operation with its request, or with the reason why it has none.
+pub(super) fn read_all(document: &Document, shape: &Shape) -> Vec<(Found, Result<Draft, String>)> {
     let mut all = Vec::new();
     let paths = document.root["paths"].as_object().into_iter().flatten();
     for (path, item) in paths.filter(|(path, _)| !path.starts_with("x-")) {
+        let only_named = |method: &str| Found { method: text::cut(method, 32).to_uppercase(), path: path.clone(), ..Found::default() };
         let item = match document.resolve(item) {
             Ok(item) => item,
             Err(reason) => {
-                all.push((text::cut(path, text::MESSAGE), Err(reason)));
+                all.push((only_named(""), Err(reason)));
                 continue;
             }
         };
         for &method in Method::VARIANTS {
             let Some(fields) = item.get(method.to_string().to_lowercase()) else { continue };
-            let operation = Operation { document, wishes, method, path, item, fields };
-            all.push((format!("{method} {}", text::cut(path, text::MESSAGE)), operation.draft()));
+            let operation = Operation { document, shape, method, path, item, fields };
+            all.push((operation.describe(), operation.draft()));
+        }
+        let additional = item["additionalOperations"].as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+        for method in OTHER_METHODS.into_iter().filter(|method| item.get(method).is_some()).chain(additional) {
+            all.push((only_named(method), Err("a load can't send the method".into())));
         }
     }
     all
@@ -177,7 +214,7 @@ pub(super) fn read_all(document: &Document, wishes: Wishes<'_>) -> Vec<(String, 
 
 struct Operation<'a> {
     document: &'a Document,
-    wishes: Wishes<'a>,
+    shape: &'a Shape,
     method: Method,
     path: &'a str,
     /// Fields that all operations of the path share.
@@ -186,15 +223,27 @@ struct Operation<'a> {
 }
 
 impl<'a> Operation<'a> {
+    fn describe(&self) -> Found {
+        let tags = self.fields["tags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        Found {
+            method: self.method.to_string(),
+            base_path: self.base_path().unwrap_or_default(),
+            path: self.path.to_owned(),
+            tags: tags.map(str::to_owned).collect(),
+            is_deprecated: self.fields["deprecated"] == true,
+            parameters: self.parameters().into_iter().flatten().map(|(parameter, _)| parameter.name).collect(),
+        }
+    }
+
     fn draft(&self) -> Result<Draft, String> {
-        if !self.wishes.methods.contains(&self.method) {
+        if !self.shape.methods().contains(&self.method) {
             return Err("--methods doesn't name the method".into());
         }
         if let Some(reason) = harm::find(self.path, self.fields) {
             return Err(reason.into());
         }
-        if self.is_stream() {
-            return Err("the response is a stream without an end".into());
+        if streams::is_stream(self.document, self.path, self.fields) {
+            return Err(STREAM.into());
         }
         let method = (self.method != Method::Get).then(|| self.method.to_string());
         let request = HttpRequest { method, expectation: Expectation::NoServerError, ..HttpRequest::default() };
@@ -203,11 +252,13 @@ impl<'a> Operation<'a> {
         self.add_path(&mut draft, &parameters)?;
         let mut separator = '?';
         for (Parameter { name, place, required }, fields) in &parameters {
-            let chosen = Search::new(self.document).choose(fields);
+            let chosen = self.choose(name, fields);
             let is_usable =
                 |values: &[Value]| values.iter().all(|value| to_text(value).is_ok_and(|text| !text.is_empty()));
             let is_stated = matches!(&chosen, Ok(Chosen::Stated(values)) if is_usable(values));
+            let is_on = matches!(&chosen, Ok(Chosen::Stated(values)) if values.contains(&Value::Bool(true)));
             match place {
+                Place::Query if is_on && streams::SWITCHES.contains(&name.as_str()) => return Err(STREAM.into()),
                 Place::Query if *required || is_stated => {
                     for (name, value) in spread(name, chosen?) {
                         draft.add_text(&format!("{separator}{}=", escape(&name)));
@@ -215,7 +266,9 @@ impl<'a> Operation<'a> {
                         separator = '&';
                     }
                 }
-                Place::Header if *required => self.add_header(&mut draft, name, &chosen?)?,
+                Place::Querystring if *required => return Err("the whole query is one parameter".into()),
+                Place::Header if IGNORED_HEADERS.iter().any(|ignored| ignored.eq_ignore_ascii_case(name)) => {}
+                Place::Header if *required || self.given(name).is_some() => self.add_header(&mut draft, name, &chosen?)?,
                 Place::Cookie if *required && !self.has_secret("Cookie") => {
                     return Err("a cookie is required; add --header-from Cookie=SECRET/KEY".into());
                 }
@@ -231,20 +284,18 @@ impl<'a> Operation<'a> {
     }
 
     fn has_secret(&self, header: &str) -> bool {
-        self.wishes.headers.iter().any(|name| name.eq_ignore_ascii_case(header))
+        self.shape.secret_headers().iter().any(|name| name.eq_ignore_ascii_case(header))
     }
 
-    /// Returns whether each successful response is a stream, which would time out.
-    fn is_stream(&self) -> bool {
-        let responses = self.fields["responses"].as_object().into_iter().flatten();
-        let successes = responses
-            .filter(|(status, _)| status.starts_with('2'))
-            .filter_map(|(_, it)| self.document.resolve(it).ok());
-        let types = successes
-            .flat_map(|response| response["content"].as_object().into_iter().flatten().map(|(name, _)| name.as_str()));
-        let produced = self.fields["produces"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let mut all = types.chain(produced).peekable();
-        all.peek().is_some() && all.all(|name| STREAMS.iter().any(|stream| name.starts_with(stream)))
+    /// Returns the values that the user has given a parameter.
+    fn given(&self, name: &str) -> Option<Chosen> {
+        let given = self.shape.parameter.iter().filter(|(own, _)| own == name);
+        let values: Vec<Value> = given.map(|(_, value)| value.as_str().into()).collect();
+        (!values.is_empty()).then_some(Chosen::Stated(values))
+    }
+
+    fn choose(&self, name: &str, fields: &'a Value) -> Result<Chosen, String> {
+        self.given(name).map_or_else(|| Search::new(self.document).choose(fields), Ok)
     }
 
     /// Returns the parameters with all of their fields. Those of the operation replace those of its path.
@@ -261,6 +312,9 @@ impl<'a> Operation<'a> {
 
     /// Returns the path of the first server. The load always goes to the Service, so its host doesn't count.
     fn base_path(&self) -> Result<String, String> {
+        if let Some(path) = &self.shape.base_path {
+            return Ok(path.clone());
+        }
         let root = &self.document.root;
         let Some(server) = [self.fields, self.item, root].into_iter().find_map(|it| it["servers"].get(0)) else {
             return Ok(root["basePath"].as_str().unwrap_or_default().to_owned());
@@ -285,8 +339,10 @@ impl<'a> Operation<'a> {
         {
             draft.add_text(&encode(before));
             let found = parameters.iter().find(|(it, _)| it.place == Place::Path && it.name == name);
-            let (_, fields) = found.ok_or("a parameter of the path is not described")?;
-            draft.add_value(Search::new(self.document).choose(fields)?)?;
+            draft.add_value(match found {
+                Some((_, fields)) => self.choose(name, fields)?,
+                None => self.given(name).ok_or("a parameter of the path is not described; set it with --parameter")?,
+            })?;
             rest = after;
         }
         draft.add_text(&encode(rest));
@@ -298,7 +354,7 @@ impl<'a> Operation<'a> {
             return Ok(());
         }
         let Chosen::Stated(values) = chosen else {
-            return Err(format!("the header {} has no example; add it with --header-from", text::cut(name, 64)));
+            return Err(format!("the header {} has no example; add it with --parameter or --header-from", text::cut(name, 64)));
         };
         let value = to_text(&values[0])?;
         let is_valid =

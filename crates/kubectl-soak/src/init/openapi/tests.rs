@@ -98,7 +98,7 @@ fn each_operation_is_sent_or_listed_with_its_reason() {
         "GET /key, because the header X-Key has no example",
         "GET /lost, because the document lacks #/nothing",
         "POST /orders, DELETE /orders, because --methods",
-        "GET /page-34 and 5 more, because a load has at most 32 requests",
+        "and 5 more, because a load has at most 32 requests",
     ] {
         assert!(hints.contains(expected), "{expected}: {hints}");
     }
@@ -173,7 +173,7 @@ fn bad_document_gets_clear_error() {
         ("<html>Log in</html>".into(), "no field openapi"),
         (r#"{"openapi": "3.0.0", "paths": "#.into(), "no valid JSON"),
         ("openapi: 3.0.0\npaths: [\n".into(), "no valid YAML"),
-        ("openapi: 4.0.0".into(), "must be 2.0, 3.0 or 3.1, but is 4.0.0"),
+        ("openapi: 4.0.0".into(), "must be 2.0, 3.0, 3.1 or 3.2, but is 4.0.0"),
         ("openapi: 3.0.0\na: {$ref: '#/b'}\nb: {$ref: '#/a'}".into(), "the reference #/b starts a cycle"),
         (nested(110), "at most 100 levels"),
         (nested(100_000), "at most 100 levels"),
@@ -208,4 +208,69 @@ fn operations_that_end_session_or_process_are_listed_and_not_sent() {
     assert!(hints.contains("leaves out GET /bye, because it seems to end the process"), "{hints}");
     let (http, _) = load(&document, &Shape { path: vec!["/logout".into()], ..shape() });
     assert_eq!(urls(&http), ["/logout", "/items"]);
+}
+
+fn patterns(list: &str) -> Vec<super::Pattern> {
+    list.split(',').map(|pattern| pattern.parse().unwrap()).collect()
+}
+
+#[test]
+fn large_api_is_covered_evenly_and_administration_comes_last() {
+    for has_tags in [true, false] {
+        let mut paths = json!({});
+        for (group, count) in [("admin", 40), ("orders", 40), ("recipes", 1), ("users", 40)] {
+            let tags: Vec<&str> = has_tags.then_some(group).into_iter().collect();
+            (0..count).for_each(|number| paths[format!("/api/v1/{group}/p{number}")] = json!({"get": {"tags": tags}}));
+        }
+        let (http, hints) = load(&with_paths(paths), &shape());
+        let count = |group: &str| urls(&http).iter().filter(|url| url.contains(group)).count();
+        assert_eq!(["admin", "orders", "recipes", "users"].map(count), [1, 15, 1, 15]);
+        assert!(hints.contains("leaves out 89 of the operations"), "{hints}");
+    }
+}
+
+#[test]
+fn options_select_operations_and_complete_their_urls() {
+    let tagged = |tag: &str| json!({"get": {"tags": [tag]}});
+    let mut document = with_paths(json!({
+        "/a": tagged("Read only"), "/a/b": tagged("b"), "/ab": tagged("b"), "/{realm}/users": tagged("users"),
+    }));
+    document["servers"] = json!([{"url": "/v1"}]);
+    let realm = Shape { parameter: vec![("realm".into(), "a b".into())], ..shape() };
+    let sent = |shape: Shape| urls(&load(&document, &shape).0).join(" ");
+    assert_eq!(sent(Shape { include: patterns("/a"), ..shape() }), "/v1/a /v1/a/b");
+    assert_eq!(sent(Shape { include: patterns("read only,GET /v1/ab"), ..shape() }), "/v1/a /v1/ab");
+    assert_eq!(sent(Shape { exclude: patterns("b,get /a"), ..realm.clone() }), "/v1/a%20b/users");
+    assert_eq!(sent(Shape { exclude: patterns("get-a-b,/*/users"), ..shape() }), "/v1/a /v1/ab");
+    assert_eq!(sent(Shape { include: patterns("users"), base_path: Some("auth/".into()), ..realm }), "/auth/a%20b/users");
+    let error = |shape: Shape| Soak::new(&described(document.to_string().as_bytes()), &shape).err().unwrap().to_string();
+    assert!(error(Shape { include: patterns("user"), ..shape() }).ends_with("the tags are Read only, b, users"));
+    assert!(error(Shape { exclude: patterns("/c"), ..shape() }).starts_with("--exclude: no operation matches /c"));
+    assert!(error(Shape { exclude: patterns("c"), ..shape() }).starts_with("--exclude: no operation has the tag c"));
+    assert!(error(Shape { parameter: vec![("id".into(), "1".into())], ..shape() }).starts_with("--parameter: "));
+}
+
+#[test]
+fn streams_are_left_out_whatever_their_type_but_resources_with_such_names_are_not() {
+    let with = |field: &str, text: &str| json!({"get": {field: text}});
+    let document = with_paths(json!({
+        "/watch/pods": {"get": {}},
+        "/a": with("operationId", "watchPods"),
+        "/b": with("description", "Stream real-time events from the server."),
+        "/c": {"get": {"responses": {"200": {"description": "A successful response.(streaming responses)"}}}},
+        "/d": get(json!([{"name": "stream", "in": "query", "schema": {"default": true}}])),
+        "/logs": get(json!([{"name": "follow", "in": "query", "schema": {"default": false}}])),
+        "/streams": with("summary", "List streams"),
+        "/watchers": with("summary", "List the users who watch a repository"),
+    }));
+    assert_eq!(urls(&load(&document, &shape()).0), ["/logs?follow=false", "/streams", "/watchers"]);
+}
+
+#[test]
+fn version_3_2_with_repeated_key_and_reserved_headers_is_read() {
+    let text = "openapi: 3.2.0\npaths:\n  /a: {get: {}, query: {}, additionalOperations: {COPY: {}}}\n  /b:\n    get:\n      summary: one\n      \
+                summary: two\n      parameters: [{name: authorization, in: header, required: true}, {name: Accept, in: header, required: true}]\n";
+    let (run, hints) = generate(&described(text.as_bytes()), &shape());
+    assert_eq!(urls(&run["spec"]["loads"][0]["http"]), ["/a", "/b"]);
+    assert!(hints.contains("QUERY /a, COPY /a, because a load can't send the method"), "{hints}");
 }

@@ -1,0 +1,133 @@
+//! The container of the application among those of a pod, which also has proxies, exporters and other helpers.
+
+use k8s_openapi::api::core::v1::Container;
+
+use super::{
+    Shape, Workload,
+    ports::{self, is_monitoring, words},
+};
+
+/// Words in the names of containers that only support another one.
+const HELPERS: [&str; 9] =
+    ["configreloader", "fluentbit", "logger", "logs", "reload", "reloader", "sc", "sidecar", "watcher"];
+/// Words in the names of containers that pass the requests of clients on to the application.
+const PROXIES: [&str; 8] = ["caddy", "envoy", "gateway", "haproxy", "nginx", "proxy", "traefik", "varnish"];
+
+/// Returns the name of the container that the options select, if they do.
+pub(super) fn select(workload: &Workload, shape: &Shape) -> Result<Option<String>, String> {
+    let all = workload.containers();
+    if let Some(name) = &shape.container {
+        if all.iter().any(|container| container.name == *name) {
+            return Ok(Some(name.clone()));
+        }
+        let names: Vec<&str> = all.iter().map(|container| container.name.as_str()).collect();
+        return Err(format!("--container: must be one of {}", names.join(", ")));
+    }
+    let Some(image) = &shape.new_image else { return Ok(None) };
+    // A release can also come from another registry.
+    let comparisons: [fn(&str) -> &str; 2] = [repository, |image| repository(image).rsplit('/').next().unwrap_or_default()];
+    let found = comparisons.into_iter().find_map(|part| {
+        find_main(workload, all.iter().filter(|it| it.image.as_deref().map(part) == Some(part(image))))
+    });
+    Ok(found.map(|container| container.name.clone()))
+}
+
+/// Returns the reference of an image without its tag and its digest.
+fn repository(image: &str) -> &str {
+    let name = image.split('@').next().unwrap_or_default();
+    name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(repository, _)| repository)
+}
+
+/// Returns the container of the application: the default one of kubectl, or the one that serves the clients of a Service, or the one with
+/// the name of the application. A proxy in front of that one doesn't count as serving.
+pub(super) fn find_main<'a>(
+    workload: &Workload,
+    candidates: impl Iterator<Item = &'a Container>,
+) -> Option<&'a Container> {
+    let metadata = workload.pods.template.metadata.as_ref();
+    let annotation = |key| metadata?.annotations.as_ref()?.get(key);
+    let label = |key| metadata?.labels.as_ref()?.get(key);
+    let names = [Some(&workload.name), label("app.kubernetes.io/name"), label("app")];
+    candidates.min_by_key(|container| {
+        let is_default = annotation("kubectl.kubernetes.io/default-container") == Some(&container.name);
+        let name_rank = names.iter().position(|name| *name == Some(&container.name));
+        let is_helper = name_rank.is_none() && is_helper(workload, container);
+        let serves = ports::serves_clients(workload, container);
+        let is_proxy = name_rank.is_none() && has_word(workload, container, &PROXIES);
+        (!is_default, is_helper, !serves || is_proxy, name_rank.unwrap_or(names.len()), !serves)
+    })
+}
+
+pub(super) fn is_helper(workload: &Workload, container: &Container) -> bool {
+    is_monitoring(workload, &container.name) || has_word(workload, container, &HELPERS)
+}
+
+/// Returns whether the name of a container has a word that the name of its workload doesn't have.
+fn has_word(workload: &Workload, container: &Container, known: &[&str]) -> bool {
+    words(&container.name).any(|word| known.contains(&&*word) && words(&workload.name).all(|own| own != word))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::init::tests::{generate, serving, typed};
+
+    /// Returns a workload whose Service has ports, and whose containers have a name, a repository and a port.
+    fn with_containers(ports: &Value, containers: &[(&str, &str, Option<u16>)]) -> Workload {
+        let container = |(name, image, port): &(&str, &str, Option<u16>)| {
+            let ports: Vec<Value> = port.iter().map(|port| json!({"containerPort": port})).collect();
+            json!({"name": name, "image": format!("{image}:1"), "ports": ports})
+        };
+        let mut workload = serving(ports);
+        workload.pods.template.spec = typed(json!({"containers": containers.iter().map(container).collect::<Vec<_>>()}));
+        workload
+    }
+
+    fn url(workload: &Workload, shape: &Shape) -> Value {
+        generate(workload, shape).0["spec"]["loads"][0]["http"]["requests"][0]["url"].clone()
+    }
+
+    #[test]
+    fn main_container_serves_clients_unless_it_is_proxy_or_helper() {
+        let ports = json!([{"name": "http", "port": 80, "targetPort": 9_090}]);
+        for (containers, expected) in [
+            (&[("sync", "sync", None), ("server", "a", Some(9_090))][..], "server"),
+            (&[("config-reload", "reloader", None), ("server", "a", None)], "server"),
+            (&[("nginx", "nginx", Some(9_090)), ("shop", "php", Some(9_000))], "shop"),
+            (&[("cron", "cron", None), ("nginx", "nginx", Some(9_090))], "nginx"),
+        ] {
+            let workload = with_containers(&ports, containers);
+            assert_eq!(workload.container().unwrap().name, expected);
+            assert_eq!(url(&workload, &Shape::default()), "http://shop:80/", "{expected}");
+        }
+    }
+
+    #[test]
+    fn options_select_container() {
+        let containers = [("server", "registry:5000/a", Some(9_090)), ("sync", "team/sync", None)];
+        let workload = with_containers(&json!([{"port": 80, "targetPort": 9_090}]), &containers);
+        let release = |image: &str| select(&workload, &Shape { new_image: Some(image.into()), ..Shape::default() });
+        assert_eq!(release("team/sync:2"), Ok(Some("sync".into())));
+        assert_eq!(release("mirror.example/sync@sha256:1"), Ok(Some("sync".into())));
+        assert_eq!(release("registry:5000/a"), Ok(Some("server".into())));
+        assert_eq!(release("other:2"), Ok(None));
+        let named = |name: &str| select(&workload, &Shape { container: Some(name.into()), ..Shape::default() });
+        assert_eq!(named("sync"), Ok(Some("sync".into())));
+        assert_eq!(named("web"), Err("--container: must be one of server, sync".into()));
+    }
+
+    #[test]
+    fn port_of_probes_gets_no_path_of_user_unless_it_is_named() {
+        for second in [json!({"name": "http-internal", "port": 9_000}), json!({"name": "actuator", "port": 9_000}), json!({"port": 9_000})] {
+            let mut workload = serving(&json!([{"name": "http", "port": 80}, second]));
+            let probe = json!({"httpGet": {"path": "/ready", "port": 9_000}});
+            workload.pods.template.spec = typed(json!({"containers": [{"name": "main", "readinessProbe": probe}]}));
+            let with_path = Shape { path: vec!["/items".into()], ..Shape::default() };
+            assert_eq!(url(&workload, &with_path), "http://shop:80/items", "{second}");
+            assert_eq!(url(&workload, &Shape { port: Some("9000".into()), ..with_path }), "http://shop:9000/items");
+            assert!(generate(&workload, &Shape::default()).1.contains("tests little"));
+        }
+    }
+}
