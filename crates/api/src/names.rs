@@ -75,6 +75,10 @@ pub mod label {
         pub const DELETE_AFTER: &str = "soak.dev/delete-after";
         /// Annotation of a run with its scheduled time.
         pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
+        /// Kind and name of the workload for which `kubectl soak test` has created a run, a role or another object.
+        pub const TEST: &str = "soak.dev/test";
+        /// Annotation of such an object with the namespace and the name of the run that needs it.
+        pub const TEST_RUN: &str = "soak.dev/test-run";
         /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.
         pub const UNVERIFIED: &str = "soak.dev/unverified";
         /// Annotation of a pod with the names of the containers in its manifest, separated by commas. Admission webhooks can add others.

@@ -11,16 +11,16 @@ use soak_api::{
 pub(crate) const BUSY_NODE: &str =
     "repeat the run on a node with free processors, or raise the CPU requests of the pods";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
-pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with init --duration";
+pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with --duration";
 /// Fix for a gap whose message names its cause.
 pub const REPEAT: &str = "remove the cause, and repeat the run";
 pub(crate) const FIX_FIRST: &str = "fix that finding, and repeat the run";
 pub(crate) const UNPROVEN: &str = "repeat only this fault in a longer run, and watch whether the resource levels off";
 pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its growth in a longer run";
-pub(crate) const NO_PEERS: &str =
-    "nothing, if they need none; otherwise, request a path that needs one with init --path";
+pub(crate) const NO_PEERS: &str = "nothing, if they need none; otherwise, request a path that needs one with --path";
 pub(crate) const SHORTFALL: &str = "remove the reason, because the recovery from this fault is untested";
-pub(crate) const REJECTED: &str = "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
+pub(crate) const REJECTED: &str =
+    "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
 
 /// Advice for one finding.
 pub(crate) struct Advice {
@@ -55,7 +55,7 @@ fn skip_fault(fault: &Fault) -> String {
 pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice {
     let own_skip = match &incident.source {
         Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => {
-            Some(format!("add a pattern for the line to podLogs.ignore of the monitor {monitor}"))
+            Some(format!("--ignore-log PATTERN, which sets podLogs.ignore of the monitor {monitor}"))
         }
         Cause::Alert { monitor, alert } => Some(format!("give the alert {monitor}/{alert} the policy Record")),
         Cause::Step { phase, step } => Some(format!("set continueOnFailure on the step {phase}/{step}")),
@@ -125,10 +125,10 @@ pub(crate) fn for_check(kind: FindingKind, CheckResult { status, evidence }: &Ch
             "remove the step that pauses the loads".into(),
         ),
         (FindingKind::ChangedResponse, _) => {
-            ("restore the old response, because clients rely on it", "name the operation in init --accept".into())
+            ("restore the old response, because clients rely on it", "name the operation in --accept".into())
         }
         (FindingKind::Regression, _) if evidence.release.is_some() => {
-            ("look at what the release has changed in this operation", "name the operation in init --accept".into())
+            ("look at what the release has changed in this operation", "name the operation in --accept".into())
         }
         (FindingKind::Regression, _) => ("look at what has changed since the faster version", raise),
         (FindingKind::Leak, _) => ("find what the program keeps; a podLeaks monitor names the function", raise),
@@ -157,7 +157,10 @@ pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advic
         Some(Resource::Processes) => "wait for each child process",
         _ => "find what keeps these objects, and remove them or limit their cache",
     };
-    Advice { fix: format!("{fix}{site}"), skip: resource.map(|resource| format!("add {resource} to podLeaks.ignore")) }
+    Advice {
+        fix: format!("{fix}{site}"),
+        skip: resource.map(|resource| format!("--ignore {resource}, which sets podLeaks.ignore")),
+    }
 }
 
 pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {

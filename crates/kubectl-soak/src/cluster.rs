@@ -117,6 +117,8 @@ pub struct Cluster {
     namespace: String,
     /// Whether the user has not chosen the namespace.
     is_default_namespace: bool,
+    /// Name of the context, or else the URL of the API server.
+    context: String,
 }
 
 impl Cluster {
@@ -124,6 +126,8 @@ impl Cluster {
     pub async fn connect(options: ClusterOptions) -> Result<Self, ClusterError> {
         let ClusterOptions { kubeconfig, context, namespace, user } = options;
         let options = KubeConfigOptions { context, ..KubeConfigOptions::default() };
+        let current = || kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
+        let context = options.context.clone().or_else(current);
         let mut config = match kubeconfig {
             Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?,
             None if options.context.is_some() => Config::from_kubeconfig(&options).await?,
@@ -132,12 +136,13 @@ impl Cluster {
         config.auth_info.impersonate = user.or(config.auth_info.impersonate);
         let is_default_namespace = namespace.is_none();
         let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
-        Ok(Self { is_default_namespace, ..Self::new(client::connect(config)?, &namespace) })
+        let context = context.unwrap_or_else(|| config.cluster_url.to_string());
+        Ok(Self { is_default_namespace, context, ..Self::new(client::connect(config)?, &namespace) })
     }
 
     /// Returns a cluster for an existing client.
     pub fn new(client: Client, namespace: &str) -> Self {
-        Self { client, namespace: namespace.to_owned(), is_default_namespace: true }
+        Self { client, namespace: namespace.to_owned(), is_default_namespace: true, context: String::new() }
     }
 
     /// Returns the cluster with the namespace of a manifest, unless the user has chosen another one.
@@ -157,6 +162,11 @@ impl Cluster {
     /// Returns the client, for objects outside the namespace.
     pub fn client(&self) -> Client {
         self.client.clone()
+    }
+
+    /// Returns the name of the context, or else the URL of the API server.
+    pub fn context(&self) -> &str {
+        &self.context
     }
 
     /// Returns the namespace of the runs.

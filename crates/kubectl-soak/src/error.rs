@@ -31,6 +31,10 @@ pub(crate) enum CliError {
     InvalidRun(String),
     #[error("{0}")]
     InvalidWorkload(String),
+    #[error("{problem}. Fix: {fix}")]
+    NotReady { problem: String, fix: String },
+    #[error("failed to install signal handlers: {0}")]
+    Signals(#[source] io::Error),
     #[error("failed to write {path}: {source}")]
     Write { path: PathBuf, source: std::io::Error },
     #[error("failed to migrate {0}; make the changes above in an editor")]

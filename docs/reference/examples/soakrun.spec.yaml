@@ -42,7 +42,7 @@ spec:
     notTested: [the loss of a zone (because the cluster has only one)]
     baseline: {run: release-1, ignore: [Versions]}   # or lastRuns: 7, or path: release-1/UID/a1
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle
-  failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false}
+  failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false, stopOnFinding: false}
   failureRules:
     - {when: failure.exitCode == 75, class: Transient}
 

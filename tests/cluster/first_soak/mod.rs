@@ -5,6 +5,7 @@ mod gate;
 mod options;
 mod owners;
 mod roles;
+mod test_command;
 
 use std::{fs, path::PathBuf};
 

@@ -92,9 +92,10 @@ pub struct Verdict {
 
 impl Verdict {
     pub fn of(status: &RunState) -> Self {
-        let deciding = status.findings.iter().filter(|it| {
-            if status.phase == RunPhase::Failed { !it.kind.is_gap() } else { it.kind.prevents_success() }
-        });
+        let deciding = status
+            .findings
+            .iter()
+            .filter(|it| if status.phase == RunPhase::Failed { !it.kind.is_gap() } else { it.kind.prevents_success() });
         Self { phase: status.phase, findings: deciding.map(|finding| finding.id.clone()).collect() }
     }
 }

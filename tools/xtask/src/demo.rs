@@ -70,6 +70,7 @@ pub fn run(options: Options) -> Result<()> {
     }
     eprintln!("The operator's log is {}. To remove the demo:", log.display());
     eprintln!("  {removal}");
+    eprintln!("To find a bug of a real library with `kubectl soak test`, continue with docs/tutorial.md.");
     eprintln!("Report: {}", report.display());
     println!("{results}");
     Ok(())

@@ -64,6 +64,14 @@ enum Command {
         #[arg(long)]
         resume: bool,
     },
+    /// Build a service of examples/bugs, and deploy it as deployment/app in the namespace bugs of a running cluster.
+    Deploy {
+        /// Name of the pair with its variant, such as uvicorn-bare-broken.
+        variant: String,
+        /// Name of the cluster.
+        #[arg(long, default_value = "demo")]
+        cluster: String,
+    },
     /// Repeat the four large examples on one operator, kill it at random, and judge its resource usage. The last line is JSON.
     Soak(examples::soak::Options),
     /// Test all parsers of untrusted input with modified copies of valid input.
@@ -169,6 +177,7 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
         command,
         Command::Demo(_)
             | Command::Example { .. }
+            | Command::Deploy { .. }
             | Command::Soak(_)
             | Command::Tool { .. }
             | Command::Test(checks::suite::Options { all: false, .. })
@@ -178,9 +187,11 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
     }
     match command {
         Command::Demo(options) => demo::run(options),
+        Command::Deploy { variant, cluster } => examples::bugs::deploy(&cluster::running(&cluster)?, &variant),
         Command::Replay { names } => {
             let directory = workspace::root().join(examples::batch::RECORDINGS).display().to_string();
-            let arguments: Vec<&str> = ["judge", &directory].into_iter().chain(names.iter().map(String::as_str)).collect();
+            let arguments: Vec<&str> =
+                ["judge", &directory].into_iter().chain(names.iter().map(String::as_str)).collect();
             workspace::run(&workspace::binary("soak-replay")?.to_string_lossy(), &arguments, &[])
         }
         Command::Fuzz { seconds } => checks::suite::fuzz(seconds),

@@ -40,6 +40,9 @@ pub struct FailurePolicy {
     /// Whether the run fails after its first failed cycle.
     #[serde(default, skip_serializing_if = "is_false")]
     pub stop_on_failure: bool,
+    /// Whether the run fails as soon as it has a finding, without finishing its cycle.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub stop_on_finding: bool,
 }
 
 /// Rule that assigns a class to failures.

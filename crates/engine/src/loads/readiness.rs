@@ -91,7 +91,8 @@ impl Decision<'_, '_> {
             _ => 1,
         };
         let first = &self.load.first_requests;
-        let failing: Vec<&str> = first.iter().filter(|(_, has_succeeded)| !**has_succeeded).map(|(name, _)| &**name).collect();
+        let failing: Vec<&str> =
+            first.iter().filter(|(_, has_succeeded)| !**has_succeeded).map(|(name, _)| &**name).collect();
         // A request that never ends shows only at its timeout, and one verdict should name all that fail.
         let is_complete = first.len() >= expected || elapsed >= SILENT_TIME;
         match failing[..] {

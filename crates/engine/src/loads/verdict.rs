@@ -87,7 +87,9 @@ fn find_obstacle(plan: &LoadPlan, load: &LoadStatus) -> Option<String> {
     }
     // A load that only runs during a fault can be meant to fail.
     if total.was_always_rejected() && requests > load.totals.in_faults.requests {
-        return Some("no request got a 2xx or 3xx, so check the paths and the base path of the API (--base-path)".into());
+        return Some(
+            "no request got a 2xx or 3xx, so check the paths and the base path of the API (--base-path)".into(),
+        );
     }
     (unanswered > 0.5).then(|| format!("the script got no response for {} of its time", percent(unanswered)))
 }

@@ -10,6 +10,7 @@ use crate::{
 use soak_api::{
     Reason, RunState,
     checkpoint::{Cause, RunPhase, Termination},
+    findings::Finding,
     text,
 };
 use soak_plan::{Effect, ObjectEventType, Plan, RecordObservation};
@@ -42,6 +43,21 @@ pub(super) fn check_interruption(digest: &str, status: &mut RunState, context: &
             )
         };
         terminate(status, reason, message, context);
+    }
+}
+
+/// Returns the finding that must end an active run, because of `stopOnFinding`.
+pub(super) fn find_stopping<'a>(plan: &Plan, status: &'a RunState) -> Option<&'a Finding> {
+    if !plan.failure_policy.stop_on_finding || status.termination.is_some() {
+        return None;
+    }
+    status.findings.iter().find(|finding| !finding.kind.is_gap())
+}
+
+pub(super) fn check_findings(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    if let Some(Finding { message, source, .. }) = find_stopping(plan, status).cloned() {
+        let message = format!("{message}; the run has stopped at this finding");
+        terminate_for(source, status, Reason::FailurePolicyExceeded, &message, context);
     }
 }
 

@@ -107,6 +107,9 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     objects::stop_leftover_containers(status, context);
     drop_outdated_effects(status, context);
     findings::update(plan, status, context);
+    if ending::find_stopping(plan, status).is_some() {
+        context.wake(context.now);
+    }
     conditions::update(Some(plan), status, context);
 }
 
@@ -228,6 +231,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     update_suspension(status, context);
     if status.termination.is_none() {
         check_interruption(&plan.digest, status, context);
+        ending::check_findings(plan, status, context);
     }
     if !status.validated && status.termination.is_none() {
         return validate(status, context);

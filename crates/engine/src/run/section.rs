@@ -226,8 +226,10 @@ fn stop_reason(
         && !in_finally
         && let Some(termination) = status.termination.as_ref()
     {
+        // The finding that ends a run must not fail the step that happens to be active.
+        let is_interrupted = termination.reason == Reason::FailurePolicyExceeded;
         return Some(Failure {
-            reason: termination.reason.clone(),
+            reason: if is_interrupted { Reason::Aborted } else { termination.reason.clone() },
             message: termination.message.clone(),
             cause: termination.cause.clone().into(),
             ..Failure::default()

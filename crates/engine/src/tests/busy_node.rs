@@ -238,3 +238,15 @@ fn finding_appears_before_end_of_cycle_and_survives_crash_and_abort() {
     assert_eq!((status.phase, &*status.findings[0].id), (RunPhase::Aborted, "killed-by-probe/liveness"));
     assert!(status.message.contains("until then, the liveness probe killed pod shop-0"), "{}", status.message);
 }
+
+#[test]
+fn stop_on_finding_fails_run_in_middle_of_cycle_and_spares_healthy_one() {
+    let fields = json!({"phases": [{"name": "work", "steps": [serve()]}], "failurePolicy": {"stopOnFinding": true}});
+    let mut shop = Shop { restart: Some((20, RestartCause::Panic)), ..Shop::with(fields.clone(), 0..0, CALM) };
+    let status = shop.run_until(|status| status.phase.is_final());
+    assert!(shop.world.now - shop.started_at < TimeDelta::seconds(40));
+    let ids: Vec<&str> = status.findings.iter().map(|finding| &*finding.id).collect();
+    assert_eq!((status.phase, status.lacks_verdict(), ids), (RunPhase::Failed, false, vec!["crash/panic"]));
+    let healthy = Shop::with(fields, 0..0, CALM).run_until(|status| status.phase.is_final());
+    assert_eq!(healthy.phase, RunPhase::Succeeded);
+}

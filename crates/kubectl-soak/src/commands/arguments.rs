@@ -14,7 +14,7 @@ use soak_api::Duration;
 const EXIT_CODES: &str = "Exit codes:
   0  The command succeeded. If it waits for a run, the run has succeeded. A search has an answer
   1  The command failed, a file is invalid, doctor found a problem, or the condition of --exit-code is met
-  2  The arguments are invalid
+  2  The arguments are invalid, or test has no consent
   3  The run failed: the system under test did not meet its criteria. A search has found that the candidate is slower
   4  The run ended without a verdict on the system: it was aborted, is inconclusive, could not start, or its environment failed. A load that ends the run also has this code, even if the report blames the system. A search has no answer
   5  The run or search did not finish within --timeout";
@@ -85,7 +85,9 @@ pub(super) enum Command {
 /// Commands that need a cluster.
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
-    /// Print a soak for a Deployment, StatefulSet or DaemonSet, with its service account and roles. It changes nothing in the cluster.
+    /// Test a Deployment, StatefulSet or DaemonSet under load and with faults, or gate its release. Prints the findings, and writes a report.
+    Test(Box<super::test::Options>),
+    /// Print the soak of `test` as a manifest for Git, with its service account and roles. It changes nothing in the cluster.
     Init(Box<InitOptions>),
     /// Start a run from a template or a file.
     Run {
@@ -355,6 +357,9 @@ pub(super) struct InitOptions {
     pub(super) workload: WorkloadRef,
     #[command(flatten)]
     pub(super) shape: Shape,
+    /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
+    #[arg(long, value_name = "CRON")]
+    pub(super) schedule: Option<String>,
 }
 
 /// Options of `rbac`.

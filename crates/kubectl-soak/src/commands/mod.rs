@@ -1,7 +1,7 @@
 //! Implementation of `kubectl soak`.
 //!
 //! The plugin uses the kubeconfig and the permissions of its user. It reads runs, their pods, events and records, creates runs, and changes
-//! the fields that control a run.
+//! the fields that control a run. Only [`test`] also creates roles.
 //!
 //! This file dispatches the commands. The folder may use all other modules of the crate.
 
@@ -25,6 +25,7 @@ mod results;
 mod scheduled_runs;
 mod search;
 mod start;
+mod test;
 pub(crate) mod validate;
 mod wait;
 
@@ -104,6 +105,7 @@ async fn run_on_search(command: &ClusterCommand, cluster: &Cluster) -> Option<Re
 
 async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<ExitCode, CliError> {
     match command {
+        ClusterCommand::Test(options) => Box::pin(test::test(cluster, *options)).await,
         ClusterCommand::Init(options) => Box::pin(rbac::init(cluster, &options)).await,
         ClusterCommand::Run { template, filename, set, name, service_account, dry_run, metadata, wait } => {
             let manifest = match filename {

@@ -32,19 +32,37 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints a soak for a workload, and the commands that start it.
-pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
-    let operator_arguments = super::doctor::operator_arguments(cluster).await;
-    let workload = init::Workload::read(cluster, &options.workload, &operator_arguments).await?;
-    let workload = workload.with_description(cluster, &options.shape).await?;
-    let soak = init::Soak::new(&workload, &options.shape)?;
+/// Soak for a workload, with its roles.
+pub(super) struct Generated {
+    pub(super) workload: init::Workload,
+    pub(super) soak: init::Soak,
+    pub(super) roles: String,
+}
+
+/// Generates a soak. `operator_arguments` are those that the user can see.
+pub(super) async fn generate(
+    cluster: &Cluster,
+    workload: &init::WorkloadRef,
+    shape: &init::Shape,
+    operator_arguments: &[String],
+) -> Result<Generated, CliError> {
+    let workload = init::Workload::read(cluster, workload, shape, operator_arguments).await?;
+    let soak = init::Soak::new(&workload, shape)?;
     let roles = roles(&manifest::parse("the soak", &soak.manifest)?, Some(cluster), &Target::default()).await?;
-    print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
     if roles.contains("nodes/proxy") {
         warn(format_args!(
             "warning: without ephemeral containers and metrics-server, the leak check needs the far-reaching permission nodes/proxy"
         ));
     }
+    Ok(Generated { workload, soak, roles })
+}
+
+/// Prints a soak for a workload, and the commands that start it.
+pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
+    let shape = init::Shape { schedule: options.schedule.clone(), ..options.shape.clone() };
+    let operator_arguments = super::doctor::operator_arguments(cluster).await;
+    let Generated { soak, roles, .. } = generate(cluster, &options.workload, &shape, &operator_arguments).await?;
+    print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
     soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
     Ok(ExitCode::SUCCESS)
 }

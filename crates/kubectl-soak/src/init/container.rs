@@ -25,7 +25,8 @@ pub(super) fn select(workload: &Workload, shape: &Shape) -> Result<Option<String
     }
     let Some(image) = &shape.new_image else { return Ok(None) };
     // A release can also come from another registry.
-    let comparisons: [fn(&str) -> &str; 2] = [repository, |image| repository(image).rsplit('/').next().unwrap_or_default()];
+    let comparisons: [fn(&str) -> &str; 2] =
+        [repository, |image| repository(image).rsplit('/').next().unwrap_or_default()];
     let found = comparisons.into_iter().find_map(|part| {
         find_main(workload, all.iter().filter(|it| it.image.as_deref().map(part) == Some(part(image))))
     });
@@ -81,7 +82,8 @@ mod tests {
             json!({"name": name, "image": format!("{image}:1"), "ports": ports})
         };
         let mut workload = serving(ports);
-        workload.pods.template.spec = typed(json!({"containers": containers.iter().map(container).collect::<Vec<_>>()}));
+        workload.pods.template.spec =
+            typed(json!({"containers": containers.iter().map(container).collect::<Vec<_>>()}));
         workload
     }
 
@@ -120,7 +122,11 @@ mod tests {
 
     #[test]
     fn port_of_probes_gets_no_path_of_user_unless_it_is_named() {
-        for second in [json!({"name": "http-internal", "port": 9_000}), json!({"name": "actuator", "port": 9_000}), json!({"port": 9_000})] {
+        for second in [
+            json!({"name": "http-internal", "port": 9_000}),
+            json!({"name": "actuator", "port": 9_000}),
+            json!({"port": 9_000}),
+        ] {
             let mut workload = serving(&json!([{"name": "http", "port": 80}, second]));
             let probe = json!({"httpGet": {"path": "/ready", "port": 9_000}});
             workload.pods.template.spec = typed(json!({"containers": [{"name": "main", "readinessProbe": probe}]}));

@@ -58,6 +58,10 @@ pub struct Selection(BTreeSet<Fault>);
 
 impl Selection {
     pub(super) const NONE: Self = Self(BTreeSet::new());
+
+    pub(super) fn all() -> Self {
+        Self(Fault::VARIANTS.iter().copied().collect())
+    }
 }
 
 impl Default for Selection {
@@ -91,7 +95,7 @@ impl FromStr for Selection {
     }
 }
 
-fn names(faults: &[Fault]) -> String {
+pub(super) fn names(faults: &[Fault]) -> String {
     faults.iter().map(Fault::to_string).collect::<Vec<_>>().join(", ")
 }
 

@@ -1,6 +1,9 @@
 //! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
 
-use super::{Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, inspection, release::Release, traffic::Request};
+use super::{
+    Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, faults, inspection, release::Release,
+    traffic::Request,
+};
 use soak_api::gitops::Tool;
 use soak_findings::words;
 
@@ -21,7 +24,10 @@ impl Design<'_> {
         }];
         let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
         if is_http && self.script.is_none() && !self.shape.has_paths() {
-            lines.push("That path tests little of the application. Name the requests of your users with --path or --openapi.".into());
+            lines.push(
+                "That path tests little of the application. Name the requests of your users with --path or --openapi."
+                    .into(),
+            );
         }
         lines.extend(
             self.outage()
@@ -36,7 +42,7 @@ impl Design<'_> {
             });
         }
         if self.workload.inspection_obstacle.is_none() && inspection::is_jvm_without_tmp(self.workload) {
-            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add heap to podLeaks.ignore.".into());
+            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add --ignore heap.".into());
         }
         if !self.has_log_monitor() {
             lines.push(format!(
@@ -107,10 +113,10 @@ impl Design<'_> {
 
     pub(super) fn describe_faults(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        if self.shape.faults.is_none() && self.has_load() {
+        if self.shape.faults.is_none() && !self.shape.is_short() && self.has_load() {
             lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
         }
-        if !self.faults.repeated.is_empty() && self.release.is_none() {
+        if !self.faults.repeated.is_empty() && self.release.is_none() && self.shape.test.is_none() {
             let Timetable { cycles, total_seconds, .. } = self.times;
             let minutes = total_seconds.div_ceil(60);
             let cycles = words::counted(cycles, "cycle");
@@ -126,6 +132,40 @@ impl Design<'_> {
         lines
     }
 
+    /// Says all that a soak which starts now does to the workload.
+    pub(super) fn describe_test(&self) -> Vec<String> {
+        let Self { workload, faults, .. } = self;
+        let mut actions = Vec::new();
+        if self.script.is_some() {
+            actions.push("runs your script".to_owned());
+        } else if self.has_load() {
+            actions.push(format!("sends {} requests per second", self.rate));
+        }
+        if workload.inspection_obstacle.is_none() {
+            actions.push("inspects the pods, with a signal to a JVM or Node.js".into());
+        }
+        if !faults.repeated.is_empty() {
+            actions
+                .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
+        }
+        if self.release.is_some() {
+            actions.push("replaces all pods three times".into());
+        }
+        if faults.restarts {
+            actions.push("restarts all pods".into());
+        }
+        if faults.kills {
+            actions.push(format!("deletes {}", words::counted(workload.killed_pods(), "pod")));
+        }
+        let container =
+            workload.container().map(|it| format!("{}, {}", it.name, it.image.as_deref().unwrap_or_default()));
+        let (pods, minutes) = (words::counted(workload.replicas(), "pod"), self.times.total_seconds.div_ceil(60));
+        let subject =
+            format!("{} {} ({pods}, container {})", workload.kind, workload.name, container.unwrap_or_default());
+        let title = format!("For about {minutes} minutes, the soak tests {subject}. It:");
+        [title].into_iter().chain(actions.into_iter().map(|action| format!("  - {action}"))).collect()
+    }
+
     pub(super) fn commands(&self) -> Vec<String> {
         let (name, namespace) = (&self.name, &self.workload.namespace);
         let command = if self.shape.schedule.is_some() { "trigger" } else { "wait" };
@@ -137,6 +177,7 @@ impl Design<'_> {
             "disturbs the pods"
         };
         vec![
+            "This manifest is for Git and for your own changes. To only get a verdict, use kubectl soak test.".into(),
             format!("The soak {effect}. To start it, save it as soak.yaml, and then:"),
             format!(
                 "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"

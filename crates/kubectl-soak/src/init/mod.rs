@@ -46,6 +46,9 @@ const MAX_MEASURED_REPLICAS: u64 = 12;
 const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum length of the name of a workload in the names of the generated objects.
 const MAX_NAME: usize = 40;
+/// Maximum number and length of the exceptions of a monitor.
+const MAX_IGNORED: usize = 16;
+const MAX_IGNORED_BYTES: usize = 160;
 
 const HEADLESS: &str = "clients keep the old addresses of a headless Service";
 
@@ -83,7 +86,7 @@ impl Soak {
             design.describe_omissions(),
             design.describe_release(),
             design.describe_faults(),
-            design.commands(),
+            if shape.test.is_some() { design.describe_test() } else { design.commands() },
         ];
         let hints: Vec<String> = parts.iter().flatten().map(|hint| on_one_line(hint)).collect();
         let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
@@ -122,17 +125,30 @@ impl<'a> Design<'a> {
         let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = shape.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
-        let name = text::head(&workload.name, MAX_NAME).replace('.', "-").trim_end_matches('-').to_owned();
+        let suffix = shape.test.as_ref().map(|test| format!("-{}", test.suffix)).unwrap_or_default();
+        let name = text::head(&workload.name, MAX_NAME - suffix.len()).replace('.', "-");
+        let name = format!("{}{suffix}", name.trim_end_matches('-'));
+        for (option, values) in [("--ignore", &shape.ignore), ("--ignore-log", &shape.ignore_log)] {
+            if values.len() > MAX_IGNORED || values.iter().any(|value| value.len() > MAX_IGNORED_BYTES) {
+                return Err(format!(
+                    "{option}: must be given at most {MAX_IGNORED} times, with at most {MAX_IGNORED_BYTES} bytes"
+                ));
+            }
+        }
         if shape.accept.len() > MAX_ACCEPTED_CHANGES {
             return Err(format!("--accept: must be given at most {MAX_ACCEPTED_CHANGES} times"));
         }
         let release = shape.new_image.as_ref().map(|image| Release::new(workload, image, &shape.accept)).transpose();
         let (script, release) = (shape.read_script()?, release.map_err(|problem| format!("--new-image: {problem}"))?);
-        // A release replaces the pods anyway.
-        let selection =
-            shape.faults.clone().unwrap_or(if release.is_some() { Selection::NONE } else { Selection::default() });
+        let selection = match &shape.faults {
+            Some(selection) => selection.clone(),
+            // A release replaces the pods anyway.
+            None if release.is_some() => Selection::NONE,
+            None if shape.is_short() => Selection::all(),
+            None => Selection::default(),
+        };
         let faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str), script.is_some());
-        let times = Timetable::new(shape.duration, &faults, release.is_some()).map_err(|minimum| {
+        let times = Timetable::new(shape, &faults).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             format!("--duration: must be at least {minimum}{cause}")
         })?;

@@ -240,6 +240,21 @@ fn shortest_durations_of_released_plugin_are_still_accepted() {
 }
 
 #[test]
+fn test_has_all_faults_in_one_cycle_and_gate_has_defaults_of_init() {
+    let test = Some(Test { suffix: "x1".into(), stops_on_finding: true });
+    let (ignore, ignore_log) = (vec!["main.cache".into()], vec!["^Traceback".into()]);
+    let (run, hints) = generate(&shop(), &Shape { test: test.clone(), ignore, ignore_log, ..Shape::default() });
+    let (spec, shortest) = (&run["spec"], generate(&shop(), &with_faults("all", Some("8m"))).0);
+    assert_eq!((&run["metadata"]["name"], &spec["phases"]), (&json!("shop-x1"), &shortest["spec"]["phases"]));
+    assert_eq!(spec["failurePolicy"]["stopOnFinding"], true);
+    assert_eq!(spec["monitors"][1]["podLeaks"]["ignore"], json!(["main.cache"]));
+    assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
+    assert!(hints.contains("For about 8 minutes") && !hints.contains("kubectl apply"), "{hints}");
+    let gate = generate(&shop(), &Shape { test, ..release(None) }).0;
+    assert_eq!(phases(&gate), phases(&generate(&shop(), &release(None)).0));
+}
+
+#[test]
 fn large_workload_has_same_targets_in_each_cycle() {
     let mut workload = shop();
     workload.pods.replicas = 20;

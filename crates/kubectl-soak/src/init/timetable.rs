@@ -3,7 +3,10 @@
 //! The first cycle is a whole soak: a calm start, the faults of clients, more calm time, and the faults of the network. Those come last,
 //! because a broken connection frees what has leaked on it. Further cycles repeat the faults as long as the duration has time left.
 
-use super::faults::{Fault, Faults};
+use super::{
+    Shape,
+    faults::{Fault, Faults},
+};
 use soak_api::Duration;
 
 /// Estimated duration of the restart and the killed pod, in seconds.
@@ -65,12 +68,13 @@ pub(super) struct CalmEnd {
 }
 
 impl Timetable {
-    /// Divides a duration, or returns the usual times without one.
+    /// Divides the duration of a soak.
     ///
     /// # Errors
     ///
     /// Returns the minimum if the duration is too short.
-    pub(super) fn new(duration: Option<Duration>, faults: &Faults, is_release: bool) -> Result<Self, Duration> {
+    pub(super) fn new(shape: &Shape, faults: &Faults) -> Result<Self, Duration> {
+        let is_release = shape.new_image.is_some();
         let periods = if is_release { RELEASE } else { ONE_VERSION };
         let seconds = |faults: Vec<Fault>| faults.into_iter().map(Fault::seconds).sum::<u64>();
         let (clients, network) = (seconds(faults.clients()), seconds(faults.network()));
@@ -80,10 +84,12 @@ impl Timetable {
         let fixed = periods.count * periods.preparation_seconds + pause + disruption;
         let length = |serve, cycles| periods.count * serve + cycles * (clients + network) + calm + fixed;
         let usual = length(periods.usual_seconds, CYCLES);
-        let total = duration.map_or(usual, |duration| duration.as_std().as_secs());
         let wanted_calm = if is_release { periods.count * periods.usual_seconds } else { UNBROKEN_SECONDS - clients };
+        let short = (wanted_calm + cycle + fixed).next_multiple_of(60);
+        let default = if shape.is_short() && cycle > 0 { short } else { usual };
+        let total = shape.duration.map_or(default, |duration| duration.as_std().as_secs());
         // A few faults also fit into less time, at the cost of the calm times.
-        let minimum = (wanted_calm + cycle + fixed).min(length(periods.min_seconds, REPETITIONS)).next_multiple_of(60);
+        let minimum = short.min(length(periods.min_seconds, REPETITIONS).next_multiple_of(60));
         if total < minimum {
             return Err(Duration::from_secs(minimum));
         }

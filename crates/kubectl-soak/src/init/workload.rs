@@ -230,7 +230,9 @@ impl Workload {
         // A webhook adds the proxy, so the template seldom has it.
         let spec = pod.as_ref().and_then(|pod| pod.spec.as_ref()).or(workload.pod());
         let proxy = spec.and_then(mesh::proxy).map(str::to_owned);
-        Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload }.with_description(cluster, shape).await
+        Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload }
+            .with_description(cluster, shape)
+            .await
     }
 
     /// Returns one of the pods, if the user can list them.

@@ -156,8 +156,11 @@ impl Notes {
         } else {
             self.owners.insert(pod.name_any(), pod.owner_references().first().map(|owner| owner.uid.clone()));
         }
-        let has_changed =
-            if is_ready || is_deleted { self.unready.remove(&pod.name_any()) } else { self.unready.insert(pod.name_any()) };
+        let has_changed = if is_ready || is_deleted {
+            self.unready.remove(&pod.name_any())
+        } else {
+            self.unready.insert(pod.name_any())
+        };
         if has_changed {
             self.unready_pods.push((now, self.unready.iter().cloned().collect()));
         }

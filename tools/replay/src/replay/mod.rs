@@ -55,7 +55,8 @@ pub fn replay(recording: &Recording) -> Result<RunState> {
         deleted_objects: Vec::new(),
     };
     let seconds = (0..).map(|second| recording.started_at + TimeDelta::seconds(second));
-    let mut times: BTreeSet<DateTime<Utc>> = seconds.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
+    let mut times: BTreeSet<DateTime<Utc>> =
+        seconds.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
     times.extend(recording.attempts.iter().map(|attempt| attempt.started_at));
     for now in times {
         replay.advance(now)?;
@@ -109,7 +110,11 @@ impl Replay<'_> {
                 return Ok(false);
             }
             let late = (now - started_at).num_seconds();
-            ensure!(now - started_at <= TOLERANCE, "the run waits {late} s longer than the recording before {}", name(&key));
+            ensure!(
+                now - started_at <= TOLERANCE,
+                "the run waits {late} s longer than the recording before {}",
+                name(&key)
+            );
             find_step(status, &key).context("a live step has no status")?.started_at = Some(started_at);
         }
         Ok(true)
@@ -144,7 +149,8 @@ impl Replay<'_> {
         let since = attempt.injected_at.filter(|at| *at <= now);
         let unready = self.recording.unready_pods.iter().rfind(|(at, _)| *at <= now);
         let unready = unready.iter().flat_map(|(_, pods)| pods).filter(|pod| attempt.targets.contains(pod)).count();
-        let awaits_load = self.plan.step(key.section, &key.phase, &key.step).is_some_and(|it| it.load_recovery.is_some());
+        let awaits_load =
+            self.plan.step(key.section, &key.phase, &key.step).is_some_and(|it| it.load_recovery.is_some());
         if let Some(end) = attempt.end.as_ref().filter(|end| end.at <= now) {
             let was_stopped = end.failure.as_ref().is_some_and(|failure| failure.reason == Reason::Aborted);
             if !was_stopped || self.stopped_steps.contains(key) {

@@ -140,7 +140,10 @@ impl<'a> Batch<'a> {
         let directory = self.directory.join(case.name());
         let record = |recorder: &PathBuf| {
             let mut command = Command::new(recorder);
-            command.args(["record", "--namespace", subject.namespace]).arg("--kubeconfig").arg(self.kubectl.kubeconfig());
+            command
+                .args(["record", "--namespace", subject.namespace])
+                .arg("--kubeconfig")
+                .arg(self.kubectl.kubeconfig());
             Background::start(command.arg("--output").arg(recording(case)))
         };
         // The recorder would take the run of an interrupted call for its own.

@@ -49,8 +49,8 @@ use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segme
 use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
 use trials::{Trial, Trials};
 
-pub use plan::InspectorNames;
 pub use lines::{Redact, SavedLog};
+pub use plan::InspectorNames;
 pub use signals::Signals;
 pub use stop::stop_inspectors;
 

@@ -113,7 +113,7 @@ pub(super) fn complete(
                     _ => format!("load {load} never noticed it"),
                 };
                 let message = format!(
-                    "{cause}, so the recovery wasn't tested; if the pods have peers, request a path that needs them (init --path)"
+                    "{cause}, so the recovery wasn't tested; if the pods have peers, request a path that needs them (--path)"
                 );
                 result.outputs.insert(InjectStep::SHORTFALL.into(), OutputValue::Text(message));
             }

@@ -50,6 +50,7 @@ use soak_plan::{Plan, permissions::Necessity};
 
 /// Time in which a working operator writes the first status of a run.
 const REACTION_SECONDS: i64 = 10;
+const INSTALL: &str = "helm install soak-operator charts/soak-operator -n soak-system --create-namespace, with your image (docs/how-to/install.md)";
 /// Reasons of steps whose pods can't start.
 const START_FAILURES: [Reason; 7] = [
     Reason::ImagePullBackOff,
@@ -88,6 +89,13 @@ impl Finding {
 
     fn problem(message: impl Into<String>, fix: impl Into<String>) -> Self {
         Self { fix: Some(fix.into()), ..Self::new(State::Problem, message) }
+    }
+
+    fn into_result(self) -> Result<(), CliError> {
+        if self.state != State::Problem {
+            return Ok(());
+        }
+        Err(CliError::NotReady { problem: self.message, fix: self.fix.unwrap_or_else(|| "kubectl soak doctor".into()) })
     }
 
     /// Returns a problem with the documented fix for its reason.
@@ -139,6 +147,35 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
         None => print_styled(&format_findings(&findings))?,
     }
     Ok(if findings.iter().any(|it| it.state == State::Problem) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// Returns the first problem that would keep a new run from starting. An operator without a Deployment is none, because it can run elsewhere.
+pub(super) async fn check_before_start(cluster: &Cluster) -> Result<(), CliError> {
+    if let Err(ClusterError::Api(failure)) = cluster.list_runs(label::TEST).await
+        && failure.is_not_found()
+    {
+        return Err(CliError::NotReady {
+            problem: "the CRDs of the operator are not installed".into(),
+            fix: INSTALL.into(),
+        });
+    }
+    let mut checks = vec![check_permissions(cluster).await, check_quotas(cluster).await];
+    if operator::has_deployment(cluster).await {
+        checks.extend([operator::check(cluster, &[]).await, operator::check_pull_secrets(cluster).await]);
+    }
+    checks.into_iter().flatten().flatten().try_for_each(Finding::into_result)
+}
+
+/// Returns why a new run doesn't start, if there is a reason that won't pass by itself.
+pub(super) fn check_start(run: &SoakRun) -> Result<(), CliError> {
+    if run.status.as_ref().is_none_or(|status| status.attempt == 0) {
+        let namespace = run.namespace().unwrap_or_default();
+        return Err(CliError::NotReady {
+            problem: format!("no operator works for namespace {namespace}"),
+            fix: INSTALL.into(),
+        });
+    }
+    diagnose_run(run).map_or(Ok(()), Finding::into_result)
 }
 
 fn format_findings(findings: &[Finding]) -> String {

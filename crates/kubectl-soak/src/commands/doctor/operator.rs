@@ -39,6 +39,10 @@ async fn find_operators(cluster: &Cluster) -> Result<Vec<Deployment>, ClusterErr
     Ok(operators)
 }
 
+pub(super) async fn has_deployment(cluster: &Cluster) -> bool {
+    find_operators(cluster).await.is_ok_and(|operators| !operators.is_empty())
+}
+
 /// Returns the command-line arguments of the operators of the namespace, as far as the user may read them.
 pub(in crate::commands) async fn operator_arguments(cluster: &Cluster) -> Vec<String> {
     let operators = find_operators(cluster).await.unwrap_or_default();

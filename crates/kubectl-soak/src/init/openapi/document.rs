@@ -37,7 +37,9 @@ impl Document {
         let version = version.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
         match version {
             Some(version) if ["2.0", "3.0", "3.1", "3.2"].iter().any(|known| version.starts_with(known)) => {}
-            Some(version) => return Err(format!("the version must be 2.0, 3.0, 3.1 or 3.2, but is {}", cut(&version, 20))),
+            Some(version) => {
+                return Err(format!("the version must be 2.0, 3.0, 3.1 or 3.2, but is {}", cut(&version, 20)));
+            }
             None => {
                 return Err("the document has no field openapi or swagger, which each description of an API has".into());
             }

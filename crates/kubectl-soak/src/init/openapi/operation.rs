@@ -182,7 +182,8 @@ impl Found {
 
     pub(super) fn has_parameter(&self, name: &str) -> bool {
         let placeholder = format!("{{{name}}}");
-        self.parameters.iter().any(|it| it == name) || [&self.base_path, &self.path].iter().any(|it| it.contains(&placeholder))
+        self.parameters.iter().any(|it| it == name)
+            || [&self.base_path, &self.path].iter().any(|it| it.contains(&placeholder))
     }
 }
 
@@ -191,7 +192,11 @@ pub(super) fn read_all(document: &Document, shape: &Shape) -> Vec<(Found, Result
     let mut all = Vec::new();
     let paths = document.root["paths"].as_object().into_iter().flatten();
     for (path, item) in paths.filter(|(path, _)| !path.starts_with("x-")) {
-        let only_named = |method: &str| Found { method: text::cut(method, 32).to_uppercase(), path: path.clone(), ..Found::default() };
+        let only_named = |method: &str| Found {
+            method: text::cut(method, 32).to_uppercase(),
+            path: path.clone(),
+            ..Found::default()
+        };
         let item = match document.resolve(item) {
             Ok(item) => item,
             Err(reason) => {
@@ -268,7 +273,9 @@ impl<'a> Operation<'a> {
                 }
                 Place::Querystring if *required => return Err("the whole query is one parameter".into()),
                 Place::Header if IGNORED_HEADERS.iter().any(|ignored| ignored.eq_ignore_ascii_case(name)) => {}
-                Place::Header if *required || self.given(name).is_some() => self.add_header(&mut draft, name, &chosen?)?,
+                Place::Header if *required || self.given(name).is_some() => {
+                    self.add_header(&mut draft, name, &chosen?)?
+                }
                 Place::Cookie if *required && !self.has_secret("Cookie") => {
                     return Err("a cookie is required; add --header-from Cookie=SECRET/KEY".into());
                 }
@@ -354,7 +361,10 @@ impl<'a> Operation<'a> {
             return Ok(());
         }
         let Chosen::Stated(values) = chosen else {
-            return Err(format!("the header {} has no example; add it with --parameter or --header-from", text::cut(name, 64)));
+            return Err(format!(
+                "the header {} has no example; add it with --parameter or --header-from",
+                text::cut(name, 64)
+            ));
         };
         let value = to_text(&values[0])?;
         let is_valid =

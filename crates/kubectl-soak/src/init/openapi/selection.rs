@@ -71,7 +71,8 @@ impl Pattern {
         match self {
             Self::Path(pattern) => paths.iter().any(|path| is_below(pattern, path)),
             Self::Operation(method, pattern) => {
-                let is_same = |path: &String| is_below(pattern, path) && segments(pattern).count() == segments(path).count();
+                let is_same =
+                    |path: &String| is_below(pattern, path) && segments(pattern).count() == segments(path).count();
                 operation.method == method.to_string() && paths.iter().any(is_same)
             }
             Self::Name(name) => operation.tags.iter().any(|tag| tag.eq_ignore_ascii_case(name)),

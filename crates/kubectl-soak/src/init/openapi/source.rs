@@ -28,9 +28,7 @@ pub(in crate::init) async fn read(
         let request = fetch(cluster, workload, shape, source);
         let response =
             tokio::time::timeout(TIMEOUT, request).await.unwrap_or_else(|_| Err("no response within 30s".into()));
-        response.map_err(|cause| {
-            format!("no such file exists, and the service doesn't return this path ({cause})")
-        })?
+        response.map_err(|cause| format!("no such file exists, and the service doesn't return this path ({cause})"))?
     } else if source.contains("://") {
         return Err("must be a file, or a path of the service such as /openapi.json".into());
     } else {
@@ -47,10 +45,15 @@ async fn fetch(cluster: &Cluster, workload: &Workload, shape: &Shape, path: &str
     let service = ports::choose(workload, shape)?.proxy_name();
     let url = format!("/api/v1/namespaces/{}/services/{service}/proxy{}", workload.namespace, encode_path(path));
     // Without the extension, the client applies the limits for objects of Kubernetes.
-    let request = http::Request::get(url).extension(PROXY_REQUEST).body(Vec::new()).map_err(|error| error.to_string())?;
+    let request =
+        http::Request::get(url).extension(PROXY_REQUEST).body(Vec::new()).map_err(|error| error.to_string())?;
     let body = cluster.client().request_stream(request).await.map_err(|error| match error {
         kube::Error::Api(status) => {
-            let fix = if [401, 403, 404].contains(&status.code) { "; if it needs a login, download the document" } else { "" };
+            let fix = if [401, 403, 404].contains(&status.code) {
+                "; if it needs a login, download the document"
+            } else {
+                ""
+            };
             format!("status {}: {}{fix}", status.code, text::cut(status.message.trim(), 200))
         }
         other => other.to_string(),

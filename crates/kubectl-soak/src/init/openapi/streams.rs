@@ -12,8 +12,13 @@ use super::{
 use soak_api::text;
 
 /// Types of responses that never end.
-const TYPES: [&str; 5] =
-    ["text/event-stream", "application/x-ndjson", "application/stream+json", "application/jsonl", "application/json-seq"];
+const TYPES: [&str; 5] = [
+    "text/event-stream",
+    "application/x-ndjson",
+    "application/stream+json",
+    "application/jsonl",
+    "application/json-seq",
+];
 /// Segments of paths that say so.
 const SEGMENTS: [&str; 6] = ["watch", "stream", "streaming", "sse", "ws", "websocket"];
 /// Parameters that turn a response into a stream.

@@ -242,8 +242,12 @@ fn options_select_operations_and_complete_their_urls() {
     assert_eq!(sent(Shape { include: patterns("read only,GET /v1/ab"), ..shape() }), "/v1/a /v1/ab");
     assert_eq!(sent(Shape { exclude: patterns("b,get /a"), ..realm.clone() }), "/v1/a%20b/users");
     assert_eq!(sent(Shape { exclude: patterns("get-a-b,/*/users"), ..shape() }), "/v1/a /v1/ab");
-    assert_eq!(sent(Shape { include: patterns("users"), base_path: Some("auth/".into()), ..realm }), "/auth/a%20b/users");
-    let error = |shape: Shape| Soak::new(&described(document.to_string().as_bytes()), &shape).err().unwrap().to_string();
+    assert_eq!(
+        sent(Shape { include: patterns("users"), base_path: Some("auth/".into()), ..realm }),
+        "/auth/a%20b/users"
+    );
+    let error =
+        |shape: Shape| Soak::new(&described(document.to_string().as_bytes()), &shape).err().unwrap().to_string();
     assert!(error(Shape { include: patterns("user"), ..shape() }).ends_with("the tags are Read only, b, users"));
     assert!(error(Shape { exclude: patterns("/c"), ..shape() }).starts_with("--exclude: no operation matches /c"));
     assert!(error(Shape { exclude: patterns("c"), ..shape() }).starts_with("--exclude: no operation has the tag c"));

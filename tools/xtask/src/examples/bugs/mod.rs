@@ -8,14 +8,14 @@ mod pair;
 
 use std::{collections::BTreeSet, time::Duration};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::{
     batch::{self, Batch, Case},
     generated_soak::Outcome,
 };
-use crate::cluster::Running;
+use crate::{cluster::Running, kubectl::Kubectl};
 use pair::{Pair, Variant};
 
 /// Name of the benchmark.
@@ -36,8 +36,7 @@ struct Soak<'a> {
 /// the same programs.
 pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Result<Value> {
     let pairs = Pair::read_all()?;
-    let soaks = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Soak { pair, variant }));
-    let mut soaks: Vec<Soak<'_>> = soaks.filter(|soak| soak.pair.has(soak.variant)).collect();
+    let mut soaks = Soak::all(&pairs);
     for name in names {
         let known = || pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(", ");
         ensure!(soaks.iter().any(|it| it.has_name(name)), "pair {name} does not exist; must be one of {}", known());
@@ -52,7 +51,33 @@ pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Re
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
 }
 
-impl Soak<'_> {
+/// Deploys one variant for a user's own soak.
+pub fn deploy(cluster: &Running, name: &str) -> Result<()> {
+    const NAMESPACE: &str = "bugs";
+    let pairs = Pair::read_all()?;
+    let all = Soak::all(&pairs);
+    let known = || all.iter().map(Case::name).collect::<Vec<_>>().join(", ");
+    let soak = all.iter().find(|soak| soak.name() == name);
+    let soak = soak.with_context(|| format!("variant {name} does not exist; must be one of {}", known()))?;
+    soak.prepare(cluster)?;
+    let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
+    kubectl.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}).to_string())?;
+    let inside = kubectl.with_namespace(NAMESPACE);
+    inside.apply(&soak.manifests()?)?;
+    for object in inside.run(&["get", "deployments", "--output=name"])?.lines() {
+        inside.run(&["rollout", "status", object, "--timeout=3m"])?;
+    }
+    eprintln!("To test it:");
+    println!("kubectl soak test deployment/app -n {NAMESPACE} --path {}", soak.pair.setting("ROUTE"));
+    Ok(())
+}
+
+impl<'a> Soak<'a> {
+    fn all(pairs: &'a [Pair]) -> Vec<Self> {
+        let all = Variant::BOTH.into_iter().flat_map(|variant| pairs.iter().map(move |pair| Self { pair, variant }));
+        all.filter(|soak| soak.pair.has(soak.variant)).collect()
+    }
+
     fn has_name(self, name: &str) -> bool {
         name == self.pair.name || name == self.name()
     }
@@ -79,7 +104,10 @@ impl Case for Soak<'_> {
     }
 
     fn arguments(&self) -> (&str, Vec<String>) {
-        ("app", ["--faults", "all", "--duration", DURATION, "--path", self.pair.setting("ROUTE")].map(String::from).into())
+        (
+            "app",
+            ["--faults", "all", "--duration", DURATION, "--path", self.pair.setting("ROUTE")].map(String::from).into(),
+        )
     }
 }
 

@@ -143,18 +143,17 @@ fn find_leaking(
     findings.first().filter(|worst| worst.judgment == Judgment::Leak).map(|worst| worst.inspection.clone())
 }
 
-/// Keeps the leak and the residues that are certain now, because broken connections can clear them. Returns whether there are some.
-fn keep_findings(monitor: &MonitorPlan, stored: &mut MonitorStatus, observation: &MonitorObservation) -> bool {
-    let Source::PodLeaks(fields) = &monitor.source else { return false };
-    let Some(measured) = Measured::new(monitor, stored, Some(observation)) else { return false };
+/// Keeps the leak and the residues that are certain now, because broken connections can clear them.
+fn keep_findings(monitor: &MonitorPlan, stored: &mut MonitorStatus, observation: &MonitorObservation) {
+    let Source::PodLeaks(fields) = &monitor.source else { return };
+    let Some(measured) = Measured::new(monitor, stored, Some(observation)) else { return };
     let findings = measured.findings();
     let leaking = findings.first().filter(|worst| measured.is_steady_leak(worst)).map(|it| it.inspection.clone());
     let longest = measured.longest_hours();
     let residues = stored.residues.get_or_insert_default();
-    let has_leak = leaking.is_some();
     residues.early_leak = leaking.or(residues.early_leak.take());
     residues.unbroken_hours = Some(longest);
-    residues::settle_proven(residues, fields) || has_leak
+    residues::settle_proven(residues, fields);
 }
 
 /// Returns up to `count` inspections that explain the result of a monitor: the worst one, the longest one, and other bad ones.

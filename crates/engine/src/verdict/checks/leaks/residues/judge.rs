@@ -58,18 +58,14 @@ pub(super) fn has_risen(ledger: &Ledger, step: &str, inspection: &Inspection) ->
     })
 }
 
-/// Makes the proven residues final, and returns whether there are some.
-pub(in super::super) fn settle_proven(residues: &mut Residues, monitor: &PodLeaksMonitor) -> bool {
-    let mut has_proven = false;
+/// Makes the proven residues final.
+pub(in super::super) fn settle_proven(residues: &mut Residues, monitor: &PodLeaksMonitor) {
     for ledger in &mut residues.ledgers {
         for index in 0..ledger.residues.len() {
-            let is_proven =
-                judge(ledger, &ledger.residues[index], monitor, false).is_some_and(|it| it.evidence.is_proven);
-            ledger.residues[index].is_settled = is_proven;
-            has_proven |= is_proven;
+            let found = judge(ledger, &ledger.residues[index], monitor, false);
+            ledger.residues[index].is_settled = found.is_some_and(|found| found.evidence.is_proven);
         }
     }
-    has_proven
 }
 
 /// Amount that a resource keeps gaining with faults.

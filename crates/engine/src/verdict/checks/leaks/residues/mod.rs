@@ -17,7 +17,6 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::Context;
-use faults::FaultStep;
 use soak_api::{
     Duration, RunState,
     checkpoint::{EndedFault, Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource, StepStatus},
@@ -53,8 +52,8 @@ pub(super) fn find_ledger<'a>(residues: &'a Residues, inspection: &str, resource
     residues.ledgers.iter().find(|it| it.inspection == inspection && it.resource == *resource)
 }
 
-/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors. Returns whether a leak or a residue has become
-/// certain before an adaptive fault.
+/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors. Returns whether the first adaptive fault that breaks
+/// connections has started, so that the findings until then are certain.
 pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>) -> bool {
     if !plan.finds_leaks() {
         return false;
@@ -62,14 +61,13 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
     let section = status.current_section.as_ref();
     let steps = section.map(|section| faults::find_steps(plan, section)).unwrap_or_default();
     let monitors = status.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
-    let mut has_found = false;
+    let mut are_certain = false;
     for stored in monitors.filter(|it| it.residues.is_some() || !steps.is_empty()) {
         let Some(monitor) = plan.monitors.iter().find(|it| it.name == stored.name) else { continue };
         let Source::PodLeaks(fields) = &monitor.source else { continue };
         let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
         if stored.residues.is_none() {
             let early_leak = fields.residues.as_ref().and_then(|_| super::find_leaking(fields, stored, observation));
-            has_found |= early_leak.is_some() && steps.iter().any(FaultStep::is_adaptive);
             stored.residues = Some(Box::new(Residues { early_leak, ..Residues::default() }));
         }
         let MonitorStatus { residues: Some(residues), inspections, old_images, .. } = stored else { continue };
@@ -93,10 +91,11 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
         }
         drop_unneeded(residues, inspections, observation);
         if is_first_break {
-            has_found |= super::keep_findings(monitor, stored, observation);
+            super::keep_findings(monitor, stored, observation);
+            are_certain = true;
         }
     }
-    has_found
+    are_certain
 }
 
 /// Returns whether a pod has more of a resource after the fault that a step has just ended, or whether that isn't known. `name` has the
