@@ -2428,6 +2428,9 @@ spec:
                   stopOnFailure:
                     description: Whether the run fails after its first failed cycle.
                     type: boolean
+                  stopOnFinding:
+                    description: Whether the run fails as soon as it has a finding, without finishing its cycle.
+                    type: boolean
                 type: object
               failureRules:
                 description: Rules that assign classes to failures, in order of priority. Failures to which no rule applies have a default class.
@@ -5208,7 +5211,7 @@ spec:
                                   description: Condition with the message for its failure.
                                   properties:
                                     expression:
-                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum` and `alerts`.
+                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum`, `alerts` and `suspects`.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string

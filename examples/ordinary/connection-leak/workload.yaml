@@ -10,7 +10,7 @@ spec:
       containers:
         - name: app
           image: "@IMAGE@"
-          command: [server]
+          command: [/app/bin/server]
           env:
             - {name: HOME, value: "/tmp"}
             - {name: KEEP_QUERIES, value: "@SETTING@"}

@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn run_that_needs_more_than_recording_gets_no_verdict() {
         let error = |change: fn(&mut Recording)| {
-            let mut recording = read("express-fixed");
+            let mut recording = read("django-fixed");
             change(&mut recording);
             replay(&recording).unwrap_err().to_string()
         };

@@ -30,7 +30,7 @@ pub struct Recording {
     pub finished_at: DateTime<Utc>,
     pub attempts: Vec<Attempt>,
     pub inspectors: Vec<Inspector>,
-    /// Ticks of each worker with the times of their lines, by its number.
+    /// Ticks of each worker with the times at which the operator has counted them, by its number.
     pub workers: BTreeMap<u32, Vec<(DateTime<Utc>, Tick)>>,
     /// Alerts of the monitors for health and logs, in their last state.
     pub alerts: Vec<Alert>,

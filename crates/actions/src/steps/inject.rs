@@ -146,8 +146,12 @@ pub fn injection_result(injection: &FailureInjection) -> Option<StepResult> {
     Some(describe_end(status, injection.spec.effect.is_some(), StepResult::succeeded))
 }
 
-fn describe_end(status: FailureInjectionStatus, has_effect: bool, succeed: impl FnOnce() -> StepResult) -> StepResult {
-    let expects_effect = status.injected_at.is_some() && has_effect;
+fn describe_end(
+    status: FailureInjectionStatus,
+    names_effect: bool,
+    succeed: impl FnOnce() -> StepResult,
+) -> StepResult {
+    let expects_effect = status.injected_at.is_some() && names_effect;
     let mut result = match failure_reason(&status) {
         Some(reason) => StepResult::failed(&reason, describe(&reason, &status)),
         None => succeed(),

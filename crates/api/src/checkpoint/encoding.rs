@@ -118,3 +118,24 @@ pub(crate) fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
     }
     Ok(state)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn shortfalls_of_format_5_become_results_of_faults() {
+        let shortfalls = json!({"faults/stall": {"cycles": 1, "message": "no connection"}});
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
+        let cycles = crate::checkpoint::CycleCounts { completed: 2, ..Default::default() };
+        write!(encoder, "{}", json!({"cycles": cycles, "shortfalls": shortfalls})).unwrap();
+        let state = read(&format!("2:{}", STANDARD.encode(encoder.finish().unwrap()))).unwrap();
+        let result = &state.incidents.unwrap().faults[0];
+        assert_eq!((&*result.fault.path(), result.times, result.shortfalls), ("faults/stall", 2, 1));
+        assert_eq!(result.shortfall.as_deref(), Some("no connection"));
+    }
+}

@@ -207,6 +207,16 @@ fn only_kill_by_probe_is_excused() {
 }
 
 #[test]
+fn adaptive_fault_that_has_killed_pod_is_not_repeated() {
+    let stall = fault("stall", json!({"network": {"outgoing": true, "connections": "Stall"}}));
+    let phases = json!([{"name": "work", "faultPolicy": "Adaptive", "steps": [stall, serve()]}]);
+    let restart = Some((31, RestartCause::LivenessProbe));
+    let mut shop = Shop { restart, ..Shop::with(json!({"cycles": 2, "phases": phases}), 0..0, CALM) };
+    let status = shop.run_until(|status| status.phase.is_final());
+    assert_eq!((status.phase, status.cycles.completed, shop.world.started_steps.len()), (RunPhase::Failed, 2, 1));
+}
+
+#[test]
 fn excused_kill_between_cycles_prevents_success() {
     let health = json!({"name": "health", "podHealth": {"policy": "FailRun"}});
     let fields = json!({
@@ -248,5 +258,5 @@ fn stop_on_finding_fails_run_in_middle_of_cycle_and_spares_healthy_one() {
     let ids: Vec<&str> = status.findings.iter().map(|finding| &*finding.id).collect();
     assert_eq!((status.phase, status.lacks_verdict(), ids), (RunPhase::Failed, false, vec!["crash/panic"]));
     let healthy = Shop::with(fields, 0..0, CALM).run_until(|status| status.phase.is_final());
-    assert_eq!(healthy.phase, RunPhase::Succeeded);
+    assert_eq!(healthy.cycles.succeeded, 1);
 }

@@ -115,6 +115,26 @@ fn load_that_never_works_fails_before_first_cycle() {
 }
 
 #[test]
+fn request_that_never_works_is_named_with_option_that_leaves_it_out() {
+    let requests = ["home", "watch"].map(|name| json!({"name": name, "url": "http://shop/"}));
+    let mut world = World::new(under_load(5, json!({"http": {"requests": requests}})));
+    world.edit_tick = |tick| {
+        // A request that hangs ends only at its timeout.
+        if tick.number > 10 {
+            let tally = tick.requests.entry("watch".into()).or_default();
+            tally.record(std::time::Duration::from_secs(10), Some(soak_analysis::load::cause::TIMEOUT));
+        }
+    };
+    let status = world.advance_seconds(20);
+    assert_eq!((status.phase, status.reason.as_str()), (RunPhase::Failed, "LoadFailed"));
+    assert!(
+        status.message.contains("name watch succeeded") && status.message.contains("--exclude watch"),
+        "{}",
+        status.message
+    );
+}
+
+#[test]
 fn checks_judge_requests_after_warm_up() {
     let verdict = |downtime: std::ops::Range<i64>, latency: &str| {
         let checks = json!([

@@ -24,27 +24,53 @@ struct Shop {
     keeps_for: TimeDelta,
     /// Whether the load fails from the fault `stall` until the pod is replaced.
     hangs: bool,
+    /// Whether a stall closes the sockets that the aborts have left.
+    is_cleared_by_stall: bool,
+    has_peers: bool,
     /// Starts of the faults so far.
     starts: Vec<DateTime<Utc>>,
     latest: Option<StepKey>,
 }
 
+fn fault(name: &str, fields: Value) -> Value {
+    let template = json!({"target": {"selector": {"matchLabels": {"app": "shop"}}}, "recovery": {"load": "shop"}});
+    json!({"name": name, "inject": {"template": world::merge(template, fields)}})
+}
+
+fn network(name: &str, connections: &str) -> Value {
+    fault(name, json!({"network": {"outgoing": true, "connections": connections}}))
+}
+
+fn abort() -> Value {
+    fault("abort", json!({"clients": {"behavior": "Abort", "load": "shop"}}))
+}
+
 impl Shop {
+    /// Returns a run with the order and the adaptive faults of `init`.
+    fn adaptive(keeps_for: TimeDelta, cycles: u32) -> Self {
+        let sleep = |name: &str, when: &str, duration: &str| json!({"name": name, "when": when, "steps": [{"name": name, "sleep": {"duration": duration}}]});
+        let adaptive = |name: &str, steps: Value| json!({"name": name, "faultPolicy": "Adaptive", "steps": steps});
+        let mut shop = Self::new(keeps_for, false);
+        let phases = [
+            sleep("serve", "cycle.number == 1", "1m"),
+            adaptive("clients", json!([abort()])),
+            sleep("rest", "cycle.number == 1", "140s"),
+            adaptive("faults", json!([network("stall", "Stall"), network("reset", "Reset")])),
+            sleep("calm", "monitors.pods.suspects > 0", "110s"),
+            sleep("end", "true", "10s"),
+        ];
+        shop.world.edit(json!({"cycles": cycles, "phases": phases}));
+        shop
+    }
+
     fn new(keeps_for: TimeDelta, hangs: bool) -> Self {
-        let fault = |name: &str, fields: Value| {
-            let template =
-                json!({"target": {"selector": {"matchLabels": {"app": "shop"}}}, "recovery": {"load": "shop"}});
-            json!({"name": name, "inject": {"template": world::merge(template, fields)}})
-        };
-        let stall = fault("stall", json!({"network": {"outgoing": true, "connections": "Stall"}}));
-        let abort = fault("abort", json!({"clients": {"behavior": "Abort", "load": "shop"}}));
         let repair = json!({"replacePodsOf": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}});
         let world = World::new(json!({
             "cycles": 3,
             "loads": [{"name": "shop", "rate": RATE, "http": {"requests": [{"name": "home", "url": "http://shop/"}]}}],
             "phases": [
                 {"name": "serve", "when": "cycle.number == 1", "steps": [{"name": "serve", "sleep": {"duration": "1m"}}]},
-                {"name": "faults", "onNotRecovered": repair, "steps": [stall, abort]},
+                {"name": "faults", "onNotRecovered": repair, "steps": [network("stall", "Stall"), abort()]},
             ],
             "monitors": [
                 {"name": "pods", "podLeaks": {"residues": {}}},
@@ -56,7 +82,19 @@ impl Shop {
             },
         }));
         let (readings, track) = (Readings::default(), Track::new(5_000));
-        Self { world, readings, track, aborts: Vec::new(), keeps_for, hangs, starts: Vec::new(), latest: None }
+        let (aborts, starts) = (Vec::new(), Vec::new());
+        Self {
+            world,
+            readings,
+            track,
+            aborts,
+            keeps_for,
+            hangs,
+            is_cleared_by_stall: false,
+            has_peers: true,
+            starts,
+            latest: None,
+        }
     }
 
     fn sample(&mut self) {
@@ -104,12 +142,16 @@ impl Shop {
             self.starts.push(now);
             match key.step.as_str() {
                 "abort" => self.aborts.push(now),
+                "stall" if self.is_cleared_by_stall => self.aborts.clear(),
                 "stall" if self.hangs => self.world.downtime = Some(now..now + DAY),
                 _ => self.world.downtime = self.world.downtime.take().map(|time| time.start..time.end.min(now)),
             }
         }
         let since = self.starts[self.starts.len() - 1];
-        let outputs = json!({"injectedAt": since, "activeSeconds": 3, "peers": "db:5432", "unreadyTargets": 0});
+        let mut outputs = json!({"injectedAt": since, "activeSeconds": 3, "unreadyTargets": 0});
+        if self.has_peers {
+            outputs["peers"] = "db:5432".into();
+        }
         let observation = if now < since + TimeDelta::seconds(3) {
             StepObservation::Running { since: Some(since), message: String::new() }
         } else {
@@ -195,6 +237,65 @@ fn run_replaces_hanging_pods_and_still_finds_residue() {
 }
 
 #[test]
+fn adaptive_fault_that_leaves_nothing_occurs_once_and_needs_no_calm_end() {
+    let mut shop = Shop::adaptive(TimeDelta::zero(), 1);
+    let started_at = shop.world.now;
+    let status = shop.run(|_| ());
+    assert_eq!((status.phase, &*shop.faults()), (RunPhase::Succeeded, "abort stall reset"), "{}", status.message);
+    assert!(shop.world.now - started_at < TimeDelta::seconds(290));
+}
+
+#[test]
+fn adaptive_fault_is_repeated_at_once_and_later_fault_hides_no_residue_also_across_crashes() {
+    for (is_cleared_by_stall, crashes) in [(false, false), (true, false), (true, true)] {
+        let (mut shop, mut is_early) = (Shop { is_cleared_by_stall, ..Shop::adaptive(DAY, 2) }, false);
+        let status = shop.run(|world| {
+            is_early |= world.status().cycles.completed == 0 && !world.status().findings.is_empty();
+            if crashes && world.now.timestamp() % 37 == 0 {
+                world.crash();
+                world.restarted_at = Some(world.now);
+            }
+        });
+        let mut faults: Vec<_> = shop.world.started_steps.iter().map(|(key, _)| key.clone()).collect();
+        faults.dedup();
+        let faults: Vec<&str> = faults.iter().map(|key| key.step.as_str()).collect();
+        assert_eq!(faults.join(" "), "abort abort abort abort stall reset stall reset");
+        assert_eq!(
+            (status.phase, &*status.findings[0].id, is_early),
+            (RunPhase::Failed, "residue/abort/sockets", true)
+        );
+    }
+}
+
+#[test]
+fn sockets_of_repeated_fault_that_timeout_releases_succeed() {
+    for seconds in [30, 90, 120] {
+        let status = Shop::adaptive(TimeDelta::seconds(seconds), 1).run(|_| ());
+        assert_eq!(status.phase, RunPhase::Succeeded, "{seconds}: {}", status.message);
+    }
+}
+
+#[test]
+fn residue_of_last_fault_gets_calm_time() {
+    let mut shop = Shop::adaptive(DAY, 1);
+    let mut phases = serde_json::to_value(&shop.world.run.spec.phases).unwrap();
+    phases.as_array_mut().unwrap().drain(2..4);
+    phases[1]["name"] = "faults".into();
+    shop.world.edit(json!({"phases": phases}));
+    let mut was_calm = false;
+    let status = shop.run(|world| was_calm |= world.status().live_steps().iter().any(|key| key.step == "calm"));
+    assert_eq!((&*status.findings[0].id, was_calm), ("residue/abort/sockets", true));
+}
+
+#[test]
+fn faults_of_network_are_skipped_after_first_one_has_found_no_peers() {
+    let mut shop = Shop { has_peers: false, ..Shop::adaptive(TimeDelta::zero(), 2) };
+    let status = shop.run(|_| ());
+    assert_eq!((status.phase, &*shop.faults()), (RunPhase::Succeeded, "abort stall abort"), "{}", status.message);
+    assert!(status.findings.iter().any(|gap| gap.id == "not-tested/peers"), "{:?}", status.findings);
+}
+
+#[test]
 fn log_is_ignored_only_in_named_phase() {
     let mut shop = Shop::new(TimeDelta::zero(), false);
     let status = shop.run(|_| ());
@@ -212,6 +313,9 @@ fn fields_that_could_have_no_effect_are_rejected() {
     let phases = json!([{"name": "work", "onNotRecovered": repair, "steps": [pod("a")]}]);
     let error = world::parse(json!({"phases": phases})).unwrap_err().to_string();
     assert!(error.starts_with("spec.phases[0].onNotRecovered: requires an inject step"), "{error}");
+    let phases = json!([{"name": "work", "faultPolicy": "Adaptive", "steps": [pod("a")]}]);
+    let error = world::parse(json!({"phases": phases})).unwrap_err().to_string();
+    assert!(error.starts_with("spec.phases[0].faultPolicy: Adaptive requires an inject step"), "{error}");
     let monitors = json!([{"name": "logs", "podLogs": {"patterns": ["a"], "outside": {"phases": ["wrok"]}}}]);
     let error =
         world::parse(world::merge(spec_with_steps(json!([pod("a")])), json!({"monitors": monitors}))).unwrap_err();

@@ -21,7 +21,7 @@ pub(super) struct News {
     ended: BTreeMap<(String, String), DateTime<Utc>>,
     /// Number of lines by their step and their mark.
     repetitions: BTreeMap<(String, &'static str), u32>,
-    /// Faults that were repeated at once, by their phase and their step.
+    /// Faults that are being repeated at once, by their phase and their step.
     repeated: BTreeSet<(String, String)>,
     findings: BTreeSet<String>,
 }
@@ -31,7 +31,7 @@ impl News {
     pub(super) fn lines(&mut self, status: &RunState) -> Vec<String> {
         let mut lines = Vec::new();
         for phase in status.current_section.iter().flat_map(|section| &section.phases) {
-            for step in phase.steps.iter().filter(|step| is_repeated_at_once(step)) {
+            for step in phase.steps.iter().filter(|step| !step.state.is_final() && is_repeated_at_once(step)) {
                 // The status never shows the end of a fault that is repeated at once.
                 if self.repeated.insert((phase.name.clone(), step.name.clone())) {
                     lines.push(line(
@@ -44,7 +44,8 @@ impl News {
             for step in phase.steps.iter().filter(|step| step.state.is_final() && step.fault().is_some()) {
                 let Some(end) = step.finished_at else { continue };
                 if self.ended.insert((phase.name.clone(), step.name.clone()), end) != Some(end) {
-                    lines.extend(self.describe_fault(status, step));
+                    let is_repeated = self.repeated.remove(&(phase.name.clone(), step.name.clone()));
+                    lines.extend(self.describe_fault(status, step, is_repeated));
                 }
             }
         }
@@ -56,8 +57,8 @@ impl News {
         lines
     }
 
-    fn describe_fault(&mut self, status: &RunState, step: &StepStatus) -> Option<String> {
-        let (mark, result) = judge(status, step);
+    fn describe_fault(&mut self, status: &RunState, step: &StepStatus, is_repeated: bool) -> Option<String> {
+        let (mark, result) = judge(status, step, is_repeated);
         let times = self.repetitions.entry((step.name.clone(), mark)).or_default();
         *times = times.saturating_add(1);
         let note = if *times == MAX_REPETITIONS { "; further results like this are not shown" } else { "" };
@@ -75,7 +76,7 @@ fn line(mark: &str, name: &str, text: &str) -> String {
 }
 
 /// Returns the mark and the result of a fault that has ended.
-fn judge(status: &RunState, step: &StepStatus) -> (&'static str, String) {
+fn judge(status: &RunState, step: &StepStatus, is_repeated: bool) -> (&'static str, String) {
     let text = |name| if let Some(OutputValue::Text(text)) = step.outputs.get(name) { Some(text) } else { None };
     let number = |name| step.outputs.get(name).and_then(OutputValue::as_number);
     let peers = text(InjectStep::PEERS).map(|peers| format!("{peers}; ")).unwrap_or_default();
@@ -91,9 +92,8 @@ fn judge(status: &RunState, step: &StepStatus) -> (&'static str, String) {
         (StepState::Stopped, ..) => ("stopped", "the run has ended it early".into()),
         (_, _, Some(restart)) => ("restart", format!("{peers}{result}, but pod {} has restarted", restart.pod)),
         (_, Some(shortfall), None) => ("skipped", shortfall.clone()),
-        (_, None, None) if is_repeated_at_once(step) => {
-            ("ok", format!("{peers}{result}, after {} occurrences", step.earlier_faults() + 1))
-        }
+        // A residue is proven only after a calm time.
+        (_, None, None) if is_repeated => ("ended", format!("{peers}{result}; the calm time shows what remains")),
         (_, None, None) => ("ok", format!("{peers}{result}")),
     }
 }

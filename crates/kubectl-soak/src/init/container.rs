@@ -10,7 +10,7 @@ use super::{
 /// Words in the names of containers that only support another one.
 const HELPERS: [&str; 9] =
     ["configreloader", "fluentbit", "logger", "logs", "reload", "reloader", "sc", "sidecar", "watcher"];
-/// Words in the names of containers that pass the requests of clients on to the application.
+/// Words in the names of containers that forward the requests of clients to the application.
 const PROXIES: [&str; 8] = ["caddy", "envoy", "gateway", "haproxy", "nginx", "proxy", "traefik", "varnish"];
 
 /// Returns the name of the container that the options select, if they do.
@@ -104,6 +104,14 @@ mod tests {
             assert_eq!(workload.container().unwrap().name, expected);
             assert_eq!(url(&workload, &Shape::default()), "http://shop:80/", "{expected}");
         }
+    }
+
+    #[test]
+    fn plain_name_in_service_outweighs_that_in_container() {
+        let mut workload = serving(&json!([{"name": "http", "port": 9_091}]));
+        let ports = json!([{"name": "metrics", "containerPort": 9_091}]);
+        workload.pods.template.spec = typed(json!({"containers": [{"name": "main", "ports": ports}]}));
+        assert_eq!(url(&workload, &Shape::default()), "http://shop:9091/");
     }
 
     #[test]

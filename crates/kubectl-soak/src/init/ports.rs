@@ -226,8 +226,11 @@ impl<'a> Port<'a> {
     /// Returns whether the names of the port and its Service allow that clients use it.
     fn has_clients_name(&self) -> bool {
         let service = self.service.name_any();
+        // A container can call its only port `metrics`, although the Service has it for clients.
+        let is_plain = self.spec.name.as_deref().is_some_and(|name| ["http", "https", "web"].contains(&name));
+        let names = self.names().take(if is_plain { 1 } else { 2 });
         self.respects_readiness()
-            && !self.names().chain([&*service]).any(|name| is_monitoring(self.workload, name))
+            && !names.chain([&*service]).any(|name| is_monitoring(self.workload, name))
             && !self.has_word(&PEERS)
     }
 

@@ -62,6 +62,16 @@ impl CheckTime {
 
     /// Describes the filters, as in `during the phase peak and outside of faults`.
     pub fn describe_filters(&self) -> String {
+        let excluded = self.filters.iter().map(|filter| match filter {
+            TimeFilter { period: Period::Phase(name), is_during: false } => Some(name.as_str()),
+            _ => None,
+        });
+        if let Some(names) = excluded.collect::<Option<Vec<_>>>()
+            && let [first @ .., last] = &names[..]
+            && !first.is_empty()
+        {
+            return format!("outside of the phases {} and {last}", first.join(", "));
+        }
         let describe = |TimeFilter { period, is_during }: &TimeFilter| {
             let relation = if *is_during { "during" } else { "outside of" };
             match period {

@@ -57,6 +57,7 @@ pub struct AssertionPlan {
 
 /// Parsed step, or member of a parallel group.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the spec")]
 pub struct StepPlan {
     /// Name of the step, `group/member`, or `step/item` for a step with `forEach`.
     pub path: String,

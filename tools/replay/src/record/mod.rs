@@ -46,8 +46,8 @@ enum Event {
 }
 
 pub async fn run(Options { kubeconfig, namespace, output }: &Options) -> Result<()> {
-    let config = Config::from_custom_kubeconfig(Kubeconfig::read_from(kubeconfig)?, &KubeConfigOptions::default());
-    let client = Client::try_from(config.await?)?;
+    let kubeconfig = Kubeconfig::read_from(kubeconfig)?;
+    let client = Client::try_from(Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?)?;
     let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
     let mut events: SelectAll<_> = SelectAll::from_iter([
         watch(Api::namespaced(client.clone(), namespace), Event::Run),

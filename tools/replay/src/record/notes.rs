@@ -44,6 +44,8 @@ pub(super) struct Notes {
     injections: BTreeMap<String, (FailureInjection, Option<DateTime<Utc>>)>,
     inspectors: Vec<Inspector>,
     workers: BTreeMap<u32, Vec<(DateTime<Utc>, Tick)>>,
+    /// Times at which the operator has counted the ticks up to a number, by the number of the worker and of that tick.
+    counts: BTreeMap<(u32, u64), DateTime<Utc>>,
     alerts: Vec<Alert>,
     restarts: BTreeMap<String, Vec<Restart>>,
     /// UID of the owner of each pod that isn't being deleted.
@@ -55,9 +57,14 @@ pub(super) struct Notes {
 impl Notes {
     pub(super) fn add_run(&mut self, run: &SoakRun) {
         let Some(status) = &run.status else { return };
-        for section in &status.current_section {
+        if let Some(section) = &status.current_section {
             for (phase, step) in section.phases.iter().flat_map(|it| it.steps.iter().map(move |step| (it, step))) {
                 self.add_step(run, section.step_key(status.attempt, phase, step), step);
+            }
+        }
+        for activation in status.loads.iter().filter_map(|load| load.activation.as_ref()) {
+            for worker in activation.workers() {
+                self.counts.entry((worker.number, worker.last_tick)).or_insert(activation.updated_at);
             }
         }
         for alert in status.alerts.iter().flat_map(|alerts| &alerts.items) {
@@ -109,7 +116,7 @@ impl Notes {
         let (name, Some(spec), Some(status)) = (pod.name_any(), &pod.spec, &pod.status) else { return Vec::new() };
         let containers = status.container_statuses.as_deref().unwrap_or_default();
         if let Some(number) = pod.labels().get(label::WORKER) {
-            let started = number.parse().ok().zip(containers.first().filter(|container| is_running(container)));
+            let started = number.parse::<u32>().ok().zip(containers.first().filter(|container| is_running(container)));
             let Some((number, container)) = started.filter(|(number, _)| !self.workers.contains_key(number)) else {
                 return Vec::new();
             };
@@ -201,6 +208,13 @@ impl Notes {
             attempt.targets = status.journal.iter().map(|entry| entry.target.name.clone()).collect();
             let end = ended_at.zip(injection_result(injection));
             attempt.end = end.map(|(at, result)| End { at, failure: result.failure, outputs: result.outputs });
+        }
+        // The end of a recovery depends on these times, and so do the readings that are compared.
+        for (&worker, ticks) in &mut self.workers {
+            for (at, tick) in ticks {
+                let counted = self.counts.range((worker, tick.number)..=(worker, u64::MAX)).next();
+                *at = counted.map_or(*at, |(_, counted_at)| *counted_at);
+            }
         }
         let mut attempts: Vec<Attempt> = self.attempts.into_values().collect();
         attempts.sort_by_key(|attempt| attempt.started_at);

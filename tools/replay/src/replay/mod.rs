@@ -1,4 +1,4 @@
-//! Gives a recording to the engine, second by second.
+//! Gives a recording to the engine, at the times at which the operator has decided.
 //!
 //! The system under test can't react, so each step starts at its recorded time. If the engine is ready earlier, it waits. If it needs
 //! a step or a time that the recording doesn't have, the replay fails instead of guessing.
@@ -25,8 +25,10 @@ use soak_plan::{
     WorkerState, object_key,
 };
 
-/// Time by which the engine can be behind the recording. It counts the ticks of a load every five seconds, at other moments than it did.
-const TOLERANCE: TimeDelta = TimeDelta::seconds(7);
+/// Longest time between two decisions.
+const INTERVAL: TimeDelta = TimeDelta::seconds(2);
+/// Time by which the engine can be behind the recording. It is shorter than that between two readings.
+const TOLERANCE: TimeDelta = TimeDelta::seconds(4);
 /// Maximum number of decisions at one time.
 const MAX_DECISIONS: usize = 32;
 
@@ -54,10 +56,12 @@ pub fn replay(recording: &Recording) -> Result<RunState> {
         stopped_workers: BTreeSet::new(),
         deleted_objects: Vec::new(),
     };
-    let seconds = (0..).map(|second| recording.started_at + TimeDelta::seconds(second));
+    let regular = (0..).map(|number| recording.started_at + INTERVAL * number);
     let mut times: BTreeSet<DateTime<Utc>> =
-        seconds.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
+        regular.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
     times.extend(recording.attempts.iter().map(|attempt| attempt.started_at));
+    times.extend(recording.attempts.iter().filter_map(|attempt| Some(attempt.end.as_ref()?.at)));
+    times.extend(recording.workers.values().flatten().map(|(at, _)| *at));
     for now in times {
         replay.advance(now)?;
         if let Some(status) = replay.run.status.take_if(|status| status.phase.is_final()) {
@@ -72,7 +76,8 @@ impl Replay<'_> {
     fn advance(&mut self, now: DateTime<Utc>) -> Result<()> {
         self.monitors.advance(now);
         for _ in 0..MAX_DECISIONS {
-            let mut decision = soak_engine::decide(Ok(self.plan), &self.run, &self.observe(now)?, now);
+            let observations = self.observe(now)?;
+            let mut decision = soak_engine::decide(Ok(self.plan), &self.run, &observations, now);
             if !self.align(&mut decision.status, now)? {
                 return Ok(());
             }
@@ -175,7 +180,9 @@ impl Replay<'_> {
         let all = self.recording.workers.get(&worker.number).into_iter().flatten();
         let printed = all.take_while(|(at, tick)| *at <= now && (is_stopping || tick.end.is_none()));
         let ticks = printed.filter(|(_, tick)| tick.number > worker.last_tick).map(|(_, tick)| Arc::new(tick.clone()));
-        WorkerObservation { state: WorkerState::Running, ticks: ticks.collect(), is_full: false, is_stopping }
+        let ticks: Vec<_> = ticks.collect();
+        // A full buffer makes the engine count the ticks at once.
+        WorkerObservation { state: WorkerState::Running, is_full: !ticks.is_empty(), ticks, is_stopping }
     }
 }
 

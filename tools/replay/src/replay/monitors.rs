@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
+use super::INTERVAL;
 use crate::recording::{Inspector, Recording};
 use soak_actions::monitors::SavedLog;
 use soak_api::checkpoint::MonitorStatus;
@@ -95,9 +96,9 @@ impl Log<'_> {
 fn evaluate(plan: &MonitorPlan, recording: &Recording, now: DateTime<Utc>) -> Vec<SubjectEvaluation> {
     let mut subjects = vec![SubjectEvaluation { sample: Some(0.0), ..SubjectEvaluation::default() }];
     for alert in recording.alerts.iter().filter(|alert| alert.monitor == plan.name && alert.since <= now) {
-        // A condition can be true for less than the second between two evaluations.
+        // A condition can be true for less than the time between two evaluations.
         let end = alert.clear_since.or(alert.resolved_at);
-        let is_true = end.is_none_or(|end| now < end) || (now - alert.since).num_seconds() < 1;
+        let is_true = end.is_none_or(|end| now < end) || now - alert.since < INTERVAL;
         if let Some(rule) = plan.rules.iter().position(|rule| rule.name == alert.alert && is_true) {
             let (name, matched_rules) = (alert.subject.clone(), vec![(rule, alert.cause.clone())]);
             subjects.push(SubjectEvaluation { name, matched_rules, ..SubjectEvaluation::default() });

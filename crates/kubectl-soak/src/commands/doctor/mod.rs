@@ -50,7 +50,7 @@ use soak_plan::{Plan, permissions::Necessity};
 
 /// Time in which a working operator writes the first status of a run.
 const REACTION_SECONDS: i64 = 10;
-const INSTALL: &str = "helm install soak-operator charts/soak-operator -n soak-system --create-namespace, with your image (docs/how-to/install.md)";
+const INSTALL: &str = "helm install soak-operator charts/soak-operator -n soak-system --create-namespace -f values.yaml (see docs/how-to/install.md)";
 /// Reasons of steps whose pods can't start.
 const START_FAILURES: [Reason; 7] = [
     Reason::ImagePullBackOff,
@@ -149,7 +149,7 @@ pub async fn doctor(cluster: &Cluster, run: Option<&str>, format: Option<DataFor
     Ok(if findings.iter().any(|it| it.state == State::Problem) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Returns the first problem that would keep a new run from starting. An operator without a Deployment is none, because it can run elsewhere.
+/// Returns the first problem that would keep a new run from starting. An operator needs no Deployment, because it can run elsewhere.
 pub(super) async fn check_before_start(cluster: &Cluster) -> Result<(), CliError> {
     if let Err(ClusterError::Api(failure)) = cluster.list_runs(label::TEST).await
         && failure.is_not_found()

@@ -106,7 +106,7 @@ async fn follow(
 ) -> Result<ExitCode, CliError> {
     let run = &objects.run;
     let mut verdict = pin!(async {
-        let code = wait_for_verdict(cluster, run, None, Some(report)).await;
+        let code = Box::pin(wait_for_verdict(cluster, run, None, Some(report))).await;
         objects.delete_roles_after_run().await;
         code
     });

@@ -274,7 +274,7 @@ impl<'a> Operation<'a> {
                 Place::Querystring if *required => return Err("the whole query is one parameter".into()),
                 Place::Header if IGNORED_HEADERS.iter().any(|ignored| ignored.eq_ignore_ascii_case(name)) => {}
                 Place::Header if *required || self.given(name).is_some() => {
-                    self.add_header(&mut draft, name, &chosen?)?
+                    self.add_header(&mut draft, name, &chosen?)?;
                 }
                 Place::Cookie if *required && !self.has_secret("Cookie") => {
                     return Err("a cookie is required; add --header-from Cookie=SECRET/KEY".into());

@@ -24,17 +24,17 @@ const SEGMENTS: [&str; 6] = ["watch", "stream", "streaming", "sse", "ws", "webso
 /// Parameters that turn a response into a stream.
 pub(super) const SWITCHES: [&str; 3] = ["watch", "stream", "follow"];
 
-/// Pattern for a first sentence in lowercase words. A stream can also be a resource, as in `List streams`.
+/// Pattern for a first sentence in lowercase words. A stream can also be a resource, or a list in Java.
 static SENTENCE: LazyLock<Regex> = LazyLock::new(|| {
     let patterns = [
         r"^(watch|watches|stream|streams) \w",
-        r"\b(stream of|event stream|streaming (responses?|endpoint)|server sent events?|long poll(ing)?)\b",
+        r"\b((continuous|endless|live|real time) stream|stream of (\w+ )?events|streaming (responses?|endpoint)|server sent events?|long poll(ing)?)\b",
         r"\b(via|over|to|opens?) (a )?web ?socket\b",
     ];
     Regex::new(&patterns.join("|")).expect("the pattern is constant")
 });
 
-/// Returns whether the types, the path, the ID or the texts of an operation say that it is a stream or a watch.
+/// Returns whether the types, the path, the ID or the sentences of an operation say that it is a stream or a watch.
 pub(super) fn is_stream(document: &Document, path: &str, fields: &Value) -> bool {
     let responses = fields["responses"].as_object().into_iter().flatten();
     let successes = responses.filter(|(status, _)| status.starts_with('2') || *status == "101");
@@ -48,13 +48,13 @@ pub(super) fn is_stream(document: &Document, path: &str, fields: &Value) -> bool
     let read = |text: &Value| text::head(text.as_str().unwrap_or_default(), MAX_TEXT).to_owned();
     let first_sentence = |field: &str| read(&fields[field]).split(['.', '\n']).next().unwrap_or_default().to_owned();
     let of_responses = successes.iter().map(|(_, response)| read(&response["description"]));
-    let mut texts = ["summary", "description"].map(first_sentence).into_iter().chain(of_responses);
+    let mut sentences = ["summary", "description"].map(first_sentence).into_iter().chain(of_responses);
     let id = words(&read(&fields["operationId"]));
     are_all_types == Some(true)
         || successes.iter().any(|(status, _)| *status == "101")
         || path.split(['/', ':']).any(|segment| SEGMENTS.iter().any(|name| name.eq_ignore_ascii_case(segment)))
         || id.first().is_some_and(|verb| ["watch", "stream"].contains(&verb.as_str()))
-        || texts.any(|text| SENTENCE.is_match(&words(&text).join(" ")))
+        || sentences.any(|text| SENTENCE.is_match(&words(&text).join(" ")))
 }
 
 fn has_stream_type(name: &str) -> bool {

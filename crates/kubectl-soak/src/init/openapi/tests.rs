@@ -264,10 +264,11 @@ fn streams_are_left_out_whatever_their_type_but_resources_with_such_names_are_no
         "/c": {"get": {"responses": {"200": {"description": "A successful response.(streaming responses)"}}}},
         "/d": get(json!([{"name": "stream", "in": "query", "schema": {"default": true}}])),
         "/logs": get(json!([{"name": "follow", "in": "query", "schema": {"default": false}}])),
+        "/flows": with("summary", "Returns a stream of authentication flows"),
         "/streams": with("summary", "List streams"),
         "/watchers": with("summary", "List the users who watch a repository"),
     }));
-    assert_eq!(urls(&load(&document, &shape()).0), ["/logs?follow=false", "/streams", "/watchers"]);
+    assert_eq!(urls(&load(&document, &shape()).0), ["/flows", "/logs?follow=false", "/streams", "/watchers"]);
 }
 
 #[test]

@@ -43,7 +43,7 @@ pub(super) struct Pair {
     pub(super) is_ordinary: bool,
     directory: PathBuf,
     settings: BTreeMap<String, String>,
-    /// Pattern for the sentence about the broken variant. Unset if there is none.
+    /// Pattern for the sentence about the broken variant. Unset without such a variant.
     finds: Option<Regex>,
 }
 
