@@ -6,12 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    EvidenceRecord,
-    load::LoadRecord,
-    monitor::{AlertRecord, MonitorRecord},
-    provenance::Snapshot,
-};
+use super::{AlertRecord, EvidenceRecord, LoadRecord, MonitorRecord, Snapshot};
 use crate::{
     Duration, Reason,
     checkpoint::{

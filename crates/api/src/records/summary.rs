@@ -6,13 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    CycleHistory, EvidenceRecord, Recurrence, SeriesRecord,
-    load::LoadRecord,
-    monitor::{AlertRecord, MonitorRecord},
-    provenance::{Provenance, Snapshot},
-    record::{Environment, RunRef},
-};
+use super::{AlertRecord, CycleHistory, Environment, EvidenceRecord, LoadRecord, MonitorRecord, Provenance, Recurrence, RunRef, SeriesRecord, Snapshot};
 use crate::{
     Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},

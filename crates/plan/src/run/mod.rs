@@ -2,28 +2,17 @@
 //!
 //! This folder may use `soak-expr`, and the parsed injections and monitors.
 
-mod check_time;
-mod checks;
 pub mod classify;
 mod clusters;
-mod comparison;
 mod criteria;
 mod evidence;
-mod fault_loads;
-mod for_each;
-mod injections;
 mod loads;
 pub mod names;
 pub(crate) mod notifications;
-mod phase;
 mod references;
-mod release;
-mod repairs;
 pub mod scope;
-mod step;
+mod steps;
 pub mod template;
-mod thresholds;
-mod timeouts;
 pub mod trace;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -32,7 +21,7 @@ use sha2::{Digest, Sha256};
 
 use super::{FailureRules, monitor::MonitorPlan};
 use crate::PlanError;
-use phase::{parse_phases, parse_section, parse_setup};
+use steps::{fault_loads, for_each, injections, phase::{parse_phases, parse_section, parse_setup}, step, timeouts};
 use soak_api::{
     Duration, Retry, SoakRunSpec, Step,
     checkpoint::{MAX_STEPS, SectionKind},
@@ -47,20 +36,12 @@ use soak_api::{
 };
 use soak_expr::{Condition, Scope, VariableNames};
 
-pub use check_time::{CheckTime, Period, TimeFilter};
-pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
 pub use clusters::{ClusterPlan, ClusterPlans};
-pub use comparison::ComparisonPlan;
-pub use criteria::{CoveragePlan, CriteriaPlan};
-pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
-pub use for_each::StepItem;
+pub use criteria::{AcceptedPlan, CheckPlan, CheckTime, ComparisonPlan, CoveragePlan, CriteriaPlan, LoadFigure, MetricPlan, MetricSource, OperationPlan, Period, ReleasePlan, TimeFilter};
+pub use steps::{AssertionPlan, InjectionTiming, LoadRecovery, PhasePlan, RepairRole, StepGroup, StepItem, StepPlan, Trouble, clients_faults};
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
-pub use release::{OperationPlan, ReleasePlan};
-pub use repairs::RepairRole;
-pub use step::{AssertionPlan, InjectionTiming, StepPlan};
 
-pub use phase::{PhasePlan, StepGroup};
 
 /// Name of the only phase of the setup.
 pub const SETUP: &str = "setup";
@@ -257,7 +238,7 @@ impl Plan {
         loads::check_names(&self)?;
         let plan = self.with_default_timeouts().with_checked_outputs().with_residue_monitors();
         // The values in a template can be placeholders.
-        if is_template { Ok(plan) } else { fault_loads::link(check_time::link_log_monitors(plan)?) }
+        if is_template { Ok(plan) } else { fault_loads::link(criteria::link_log_monitors(plan)?) }
     }
 
     fn with_checked_outputs(mut self) -> Self {

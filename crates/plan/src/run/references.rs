@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{
     super::FailureRules,
     ClusterPlans, base_variables,
-    for_each::{self, Item},
+    steps::for_each::{self, Item},
     notifications::NOTIFICATION_FIELDS,
     step::AssertionPlan,
 };

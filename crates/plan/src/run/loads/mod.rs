@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use super::{
     MetricSource, PhasePlan, Plan, StepPlan,
     references::{KnownNames, check_unique},
-    step::parse_step,
+    steps::step::parse_step,
     steps_with_paths,
 };
 use crate::PlanError;

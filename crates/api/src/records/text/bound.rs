@@ -6,14 +6,8 @@
 
 use serde::Serialize;
 
-use super::{
-    load::LoadRecord,
-    monitor::MonitorRecord,
-    provenance::Snapshot,
-    record::{CycleRecord, Environment, LogRecord, RunRef, StepRecord},
-    summary::SummaryRecord,
-    text::{digest, json},
-};
+use super::{digest, json};
+use crate::records::{CycleRecord, Environment, LoadRecord, LogRecord, MonitorRecord, RunRef, Snapshot, StepRecord, SummaryRecord};
 use crate::{
     checkpoint::Outcome,
     text::{cut, tail},

@@ -1,7 +1,7 @@
 //! Parsed fields of a check that concern time: `window`, `during`, `outside` and `of`.
 
-use super::{LoadFigure, MetricPlan, MetricSource, PhasePlan, Plan, checks::find_named};
-use crate::{
+use super::{LoadFigure, MetricPlan, MetricSource, checks::find_named};
+use crate::{run::{PhasePlan, Plan}, 
     PlanError,
     monitor::{RESTARTS, Source},
 };
@@ -152,7 +152,7 @@ fn outside_filters(Outside { phase, phases, injection }: &Outside) -> Vec<TimeFi
 }
 
 /// Gives each `podLogs` monitor the periods in its field `outside`.
-pub(super) fn link_log_monitors(mut plan: Plan) -> Result<Plan, PlanError> {
+pub(in crate::run) fn link_log_monitors(mut plan: Plan) -> Result<Plan, PlanError> {
     for (index, monitor) in plan.monitors.iter_mut().enumerate() {
         let Source::PodLogs(logs) = &monitor.source else { continue };
         let Some(filters) = logs.outside.as_ref().map(outside_filters) else { continue };

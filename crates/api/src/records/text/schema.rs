@@ -2,8 +2,7 @@
 
 use schemars::{JsonSchema, generate::SchemaSettings};
 
-use super::{record::CycleRecord, summary::SummaryRecord};
-use crate::records::Index;
+use crate::records::{CycleRecord, Index, SummaryRecord};
 
 /// Returns the name and the content of each file in `docs/schemas`.
 pub fn schemas() -> Vec<(&'static str, String)> {

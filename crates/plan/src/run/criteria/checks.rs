@@ -5,12 +5,8 @@ use std::sync::Arc;
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{
-    CheckTime, ComparisonPlan, LoadPlan, PhasePlan,
-    comparison::UNLIMITED,
-    thresholds::{Scale, find_ambiguous_minutes},
-};
-use crate::{
+use super::{CheckTime, ComparisonPlan, comparison::UNLIMITED, thresholds::{Scale, find_ambiguous_minutes}};
+use crate::{run::{LoadPlan, PhasePlan}, 
     PlanError,
     monitor::{MonitorPlan, RESOURCES, RESTARTS, Source, resources},
 };

@@ -1,13 +1,15 @@
 //! Parsed success criteria.
 
+mod check_time;
+mod checks;
+mod comparison;
+mod release;
+mod thresholds;
+
 use std::sync::Arc;
 
-use super::{
-    CheckPlan, LoadFigure, LoadPlan, MetricSource, PhasePlan, StepPlan,
-    checks::Metrics,
-    parse_fraction,
-    references::{KnownNames, RESULTS, check_unique},
-};
+use super::{LoadPlan, PhasePlan, StepPlan, parse_fraction, references::{KnownNames, RESULTS, check_unique}};
+use checks::Metrics;
 use crate::{
     PlanError,
     monitor::{MonitorPlan, Source},
@@ -17,6 +19,12 @@ use soak_api::{
     spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, MAX_NOT_TESTED, Statistic},
 };
 use soak_expr::Condition;
+
+pub(super) use check_time::link_log_monitors;
+pub use check_time::{CheckTime, Period, TimeFilter};
+pub use checks::{AcceptedPlan, CheckPlan, LoadFigure, MetricPlan, MetricSource};
+pub use comparison::ComparisonPlan;
+pub use release::{OperationPlan, ReleasePlan};
 
 /// Maximum number of `promql` monitors whose time series the status keeps only for the report.
 const MAX_UNCHECKED_QUERIES: usize = 4;
@@ -33,7 +41,7 @@ pub struct CriteriaPlan {
     pub checks: Vec<CheckPlan>,
     pub coverage: Vec<CoveragePlan>,
     pub baseline: Option<Box<Baseline>>,
-    pub release: Option<super::ReleasePlan>,
+    pub release: Option<ReleasePlan>,
     /// Parts of a soak that the spec leaves out.
     pub not_tested: Vec<String>,
 }
@@ -96,7 +104,7 @@ impl CriteriaPlan {
         let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
         check_baseline(spec)?;
         let release =
-            release.as_ref().map(|it| super::ReleasePlan::parse(it, &spec.loads, phases, monitors)).transpose()?;
+            release.as_ref().map(|it| ReleasePlan::parse(it, &spec.loads, phases, monitors)).transpose()?;
         let mut unchecked_queries = 0;
         for monitor in monitors {
             monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));

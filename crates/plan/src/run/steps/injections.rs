@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{
-    InjectionTiming, PhasePlan, StepGroup, parse_fraction, references::KnownNames, step, template::parse_template,
-};
-use crate::PlanError;
+use super::{InjectionTiming, PhasePlan, StepGroup, step};
+use crate::{PlanError, run::{parse_fraction, references::KnownNames, template::parse_template}};
 use soak_api::{
     Duration, StepBody,
     spec::{fields::check_injection, soakrun::RunInjection, step::InjectStep},
@@ -20,7 +18,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 /// Adds each injection to its phase. An injection can refer to all steps and phases, even if they have not run yet.
 ///
 /// Returns an error if the phase doesn't exist, or if one of its steps has the same name.
-pub(super) fn add(
+pub(in crate::run) fn add(
     injections: &[RunInjection],
     phases: &mut [PhasePlan],
     names: &KnownNames<'_>,

@@ -16,7 +16,7 @@ const INJECTION_MARGIN: Duration = Duration::from_secs(15 * 60);
 const MAX_DEADLINE: Duration = Duration::from_secs(3_650 * 24 * 3_600);
 
 /// Extends the default timeouts of the steps of a section that can take as long as `section`.
-pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
+pub(in crate::run) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
     for PhasePlan { groups, steps, .. } in phases {
         for group in groups {
             for step in steps[group.steps.clone()].iter_mut().filter(|step| step.has_default_timeout) {
@@ -40,7 +40,7 @@ pub(super) fn extend_defaults(phases: &mut [PhasePlan], section: Duration) {
 }
 
 /// Returns the default timeout of a section, plus the time that its spec allows for: the timeout of each phase, or of its steps.
-pub(super) fn of_section<'a>(default: Duration, phases: impl IntoIterator<Item = &'a PhasePlan>) -> Duration {
+pub(in crate::run) fn of_section<'a>(default: Duration, phases: impl IntoIterator<Item = &'a PhasePlan>) -> Duration {
     let of_phase = |phase: &PhasePlan| {
         let steps = sum(phase.steps.iter().filter_map(stated_duration));
         phase.timeout.map_or(steps, |timeout| timeout.max(steps))

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{PhasePlan, Plan, checks::find_named, references::check_unique};
-use crate::{
+use super::{checks::find_named};
+use crate::{run::{PhasePlan, Plan, references::check_unique}, 
     PlanError,
     monitor::{ImageSource, MonitorPlan, Source},
 };

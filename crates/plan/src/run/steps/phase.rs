@@ -1,12 +1,7 @@
 //! Parsed phases. The setup and the cleanup have one phase each.
 
-use super::{
-    CLEANUP, RetryPlan, SETUP,
-    for_each::StepItem,
-    parse_retry, references, repairs,
-    step::{self, StepPlan},
-};
-use crate::{FailureRules, PlanError};
+use super::{for_each::StepItem, repairs, step::{self, StepPlan}};
+use crate::{run::{CLEANUP, RetryPlan, SETUP, parse_retry, references}, FailureRules, PlanError};
 use soak_api::{
     Duration, Phase, Step,
     checkpoint::{StepState, StepStatus},
@@ -89,13 +84,13 @@ impl PhasePlan {
     }
 }
 
-pub(super) fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
+pub(in crate::run) fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
     let setup = parse_section(SETUP, steps, "spec.setup", false, names)?;
     names.finish_setup();
     Ok(setup)
 }
 
-pub(super) fn parse_section(
+pub(in crate::run) fn parse_section(
     name: &str,
     steps: &[Step],
     path: &str,
@@ -120,7 +115,7 @@ pub(super) fn parse_section(
     }))
 }
 
-pub(super) fn parse_phases(phases: &[Phase], names: &mut references::KnownNames) -> Result<Vec<PhasePlan>, PlanError> {
+pub(in crate::run) fn parse_phases(phases: &[Phase], names: &mut references::KnownNames) -> Result<Vec<PhasePlan>, PlanError> {
     names.start_section();
     references::check_unique("spec.phases", phases.iter().map(|phase| phase.name.as_str()))?;
     if let Some(index) = phases.windows(2).position(|pair| pair[0].finally && !pair[1].finally) {

@@ -1,7 +1,7 @@
 //! Parsed field `comparedWith` of a check, which compares one phase with others of the same run.
 
-use super::{CheckPlan, Period, PhasePlan, TimeFilter, checks::find_named, thresholds::Scale};
-use crate::PlanError;
+use super::{CheckPlan, Period, TimeFilter, checks::find_named, thresholds::Scale};
+use crate::{PlanError, run::{PhasePlan, references::check_unique}};
 use soak_analysis::Range;
 use soak_api::{
     spec::criteria::{Check, ComparedWith, MAX_COMPARED_PHASES, Statistic},
@@ -55,7 +55,7 @@ impl ComparisonPlan {
             let problem = format!("must have 1 to {MAX_COMPARED_PHASES} phases other than {phase}");
             return Err(invalid("comparedWith.phases", &problem));
         }
-        super::references::check_unique(&format!("{path}.comparedWith.phases"), names.iter().map(String::as_str))?;
+        check_unique(&format!("{path}.comparedWith.phases"), names.iter().map(String::as_str))?;
         let mut references = Vec::new();
         for name in names {
             find_named("phase", name, phases.iter(), |it| &it.name)

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{StepGroup, StepPlan, references::KnownNames, step::parse_step};
-use crate::PlanError;
+use super::{StepGroup, StepPlan, step::parse_step};
+use crate::{PlanError, run::references::KnownNames};
 use soak_api::{
     Reason, StepBody,
     spec::{phase::Repair, step::InjectStep},

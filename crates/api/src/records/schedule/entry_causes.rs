@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{AlertRecord, MonitorRecord, SectionSummary, SummaryRecord};
+use crate::records::{AlertRecord, MonitorRecord, SectionSummary, SummaryRecord};
 use crate::checkpoint::{CycleSummary, Outcome, RunPhase};
 
 /// Maximum number of failed cycles in an entry.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Plan, StepPlan};
-use crate::PlanError;
+use super::{StepPlan};
+use crate::{PlanError, run::Plan};
 use soak_api::{
     Duration,
     spec::fault::{ClientBehavior, ConnectionFault},
@@ -100,7 +100,7 @@ pub fn clients_faults(template: &mut Value) -> Vec<&mut Value> {
 }
 
 /// Checks the names of the loads that faults refer to, and gives each step the loads of its clients.
-pub(super) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
+pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
     let load_steps = plan.loads.iter().filter_map(|load| plan.load_step(&load.name));
     let load_steps: Vec<Arc<StepPlan>> = load_steps.cloned().map(Arc::new).collect();
     let find = |name: &str, field: String| {

@@ -1,15 +1,19 @@
 //! Records as JSON strings with a digest and a limited size.
 
+mod bound;
+mod schema;
+#[cfg(test)]
+mod tests;
+
 use std::fmt::Write;
 
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-use super::{
-    bound::{self, Truncate},
-    record::CycleRecord,
-    summary::SummaryRecord,
-};
+use super::{CycleRecord, SummaryRecord};
+use bound::Truncate;
+
+pub use schema::schemas;
 
 /// Maximum length of a record in bytes. A ConfigMap can contain 1 MiB, half of which remains for its metadata and for escaped characters.
 pub const MAX_RECORD_BYTES: usize = 512 * 1024;

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use super::{EntryCauses, Environment, MetricSummary, RunRef, SuccessRate, SummaryRecord, Verdict, text::json};
+use super::EntryCauses;
+use crate::records::{Environment, MetricSummary, RunRef, SuccessRate, SummaryRecord, Verdict, text::json};
 use crate::{
     ObjectStore, Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, RunPhase},

@@ -249,7 +249,7 @@ impl LoadRecord {
     }
 
     /// Removes the largest details.
-    pub(super) fn forget_histograms(&mut self) {
+    pub(in crate::records) fn forget_histograms(&mut self) {
         for requests in self.by_name.values_mut().chain(self.by_path.values_mut()) {
             requests.latency = Histogram::default();
         }

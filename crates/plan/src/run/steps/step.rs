@@ -4,15 +4,8 @@ use std::{borrow::Cow, sync::Arc};
 
 use serde_json::Value;
 
-use super::{
-    super::{FailureRules, injection::draw},
-    LoadPlan, RetryPlan, StepGroup,
-    for_each::{Item, StepItem},
-    parse_retry,
-    references::{KnownNames, check_unique},
-    timeouts::DEFAULT_TIMEOUT,
-};
-use crate::PlanError;
+use super::{StepGroup, for_each::{Item, StepItem}, timeouts::DEFAULT_TIMEOUT};
+use crate::{PlanError, FailureRules, injection::draw, run::{LoadPlan, RetryPlan, parse_retry, references::{KnownNames, check_unique}}};
 use soak_api::{
     Duration, ParallelStep, Step, StepBody,
     spec::{
@@ -316,7 +309,7 @@ fn parse_ready_condition(text: &str, plan: &StepPlan, path: &str, names: &KnownN
 }
 
 /// Returns an error if a step stores artifacts, which requires an object store.
-pub(super) fn check_no_artifacts<'a>(mut steps: impl Iterator<Item = &'a StepPlan>) -> Result<(), PlanError> {
+pub(in crate::run) fn check_no_artifacts<'a>(mut steps: impl Iterator<Item = &'a StepPlan>) -> Result<(), PlanError> {
     match steps.find(|step| matches!(&step.action, Action::Pod(pod) if pod.artifacts.is_some())) {
         Some(step) => Err(PlanError::new(
             format!("{}.pod.artifacts", step.field),
@@ -326,7 +319,7 @@ pub(super) fn check_no_artifacts<'a>(mut steps: impl Iterator<Item = &'a StepPla
     }
 }
 
-pub(super) fn parse_step(
+pub(in crate::run) fn parse_step(
     path: String,
     background: bool,
     body: &StepBody,

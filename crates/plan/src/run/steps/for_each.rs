@@ -7,8 +7,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::template::parse_template;
-use crate::PlanError;
+use crate::{PlanError, run::{check_step_count, count_parts, steps_with_paths, template::parse_template}};
 use soak_api::{
     SoakRunSpec,
     limits::{MAX_TREE, enforced, tree_bytes},
@@ -37,7 +36,7 @@ pub enum StepItem {
 
 impl StepItem {
     /// Returns the value of the item. `None` if it is an object that was not found.
-    pub(super) fn value(&self, scope: &Scope) -> Option<Arc<Value>> {
+    pub(in crate::run) fn value(&self, scope: &Scope) -> Option<Arc<Value>> {
         match self {
             Self::Value(value) => Some(value.clone()),
             Self::Object { list, index } => {
@@ -50,13 +49,13 @@ impl StepItem {
 
 /// Item of a list, and the name of the step that runs for it.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Item {
+pub(in crate::run) struct Item {
     pub name: String,
     pub value: StepItem,
 }
 
 /// Returns the items of a step. `lists` contains the limits of earlier `list` steps, and `path` is that of the step's `forEach`.
-pub(super) fn items(
+pub(in crate::run) fn items(
     for_each: &ForEach,
     parameters: &BTreeMap<String, String>,
     lists: &BTreeMap<String, u32>,
@@ -122,7 +121,7 @@ pub(super) fn items(
 /// Returns the limits of all `list` steps by their names. Of two steps with the same name, the higher limit counts.
 fn limits(spec: &SoakRunSpec) -> BTreeMap<String, u32> {
     let mut limits = BTreeMap::new();
-    for (step, _) in super::steps_with_paths(spec) {
+    for (step, _) in steps_with_paths(spec) {
         if let Some(list) = &step.body.list {
             let limit = limits.entry(step.name.clone()).or_default();
             *limit = list.limit.max(*limit);
@@ -145,19 +144,19 @@ fn is_name(text: &str) -> bool {
 /// # Errors
 ///
 /// Returns an error if a list is invalid, or if the copies take too much memory.
-pub(super) fn measure(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(usize, usize), PlanError> {
+pub(in crate::run) fn measure(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(usize, usize), PlanError> {
     let (mut count, mut copied_bytes) = (0, 0);
     let lists = limits(spec);
-    for (step, path) in super::steps_with_paths(spec) {
+    for (step, path) in steps_with_paths(spec) {
         let Some(for_each) = &step.for_each else {
-            count += super::count_parts(step);
+            count += count_parts(step);
             continue;
         };
         let path = format!("{path}.forEach");
         let items = items(for_each, parameters, &lists, &path)?;
         count += items.len();
         // Checked for each step, because evaluating the items can take long.
-        super::check_step_count(count)?;
+        check_step_count(count)?;
         let values = items.iter().filter_map(|item| match &item.value {
             StepItem::Value(value) => value.as_str().map(str::len),
             StepItem::Object { .. } => None,
