@@ -131,7 +131,7 @@ fn load(load: &LoadStatus) -> impl Iterator<Item = Sample> {
         (families::LOAD_DROPPED, load.totals.dropped as f64),
         (families::LOAD_LOST_WORKERS, load.totals.lost_workers as f64),
         (families::LOAD_WORKERS, workers as f64),
-        (families::LOAD_RATE, load.recent.total().filter(|_| workers > 0).map_or(0.0, |recent| recent.rate())),
+        (families::LOAD_RATE, if workers > 0 { load.recent.total().map_or(0.0, |recent| recent.rate()) } else { 0.0 }),
     ];
     // Buckets must never shrink, so they have all requests as they were measured.
     let mut all = total.succeeded;

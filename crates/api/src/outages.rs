@@ -49,7 +49,9 @@ impl Outages {
         self.periods.insert(self.periods.partition_point(|other| other.start < joined.start), joined);
         let closest =
             (1..self.periods.len()).min_by_key(|index| self.periods[*index].start - self.periods[index - 1].end);
-        if let Some(index) = closest.filter(|_| self.periods.len() > MAX_PERIODS) {
+        if let Some(index) = closest
+            && self.periods.len() > MAX_PERIODS
+        {
             self.periods[index - 1].end = self.periods.remove(index).end;
         }
     }

@@ -201,7 +201,8 @@ fn describe_missed_steps(plan: &PhasePlan, phase: &PhaseStatus, fault: &StepStat
     let next_start = periods.filter(|(_, until)| injected_at <= *until).map(|(from, _)| from).min();
     // A fault that the operator first confirmed during the revert may have become active later than `injectedAt`.
     let is_unconfirmed = reverted_at.is_some() && fault.stop_requested_at.is_some() && !fault.has_started;
-    match next_start.filter(|_| !is_unconfirmed) {
+    let next_start = if is_unconfirmed { None } else { next_start };
+    match next_start {
         None => Some("the other steps finished before the operator confirmed the fault"),
         Some(from) if phase.had_outage => {
             (reverted_at? < from).then_some("an outage may have delayed the next step until the fault had ended")
@@ -235,7 +236,10 @@ pub(crate) struct UntestedFault {
 pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault> {
     let mut untested = Vec::new();
     for (phase, step) in plan.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))) {
-        let Some(injection) = step.action.injection().filter(|_| !plan.is_deselected(step)) else { continue };
+        let Some(injection) = step.action.injection() else { continue };
+        if plan.is_deselected(step) {
+            continue;
+        }
         // The fields of the template can be expressions.
         let is_optional = step.tolerates_failure()
             || injection.get("onNoTarget").is_some_and(|it| it != "Fail" && it != "Wait")
@@ -254,8 +258,9 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
 
 /// Returns whether a step is an entry in `injections` that must start in at least one cycle.
 fn is_unconditional(plan: &Plan, phase: &PhasePlan, step: &StepPlan) -> bool {
-    let Some(timing) = step.timing.as_ref().filter(|_| phase.when.is_none() && step.when.is_empty()) else {
+    let Some(timing) = &step.timing else { return false };
+    if phase.when.is_some() || !step.when.is_empty() {
         return false;
-    };
+    }
     timing.probability >= 1.0 && plan.cycles.is_none_or(|cycles| timing.cycle_interval <= cycles)
 }

@@ -147,7 +147,7 @@ impl Cluster {
 
     /// Returns the cluster with the namespace of a manifest, unless the user has chosen another one.
     pub fn with_namespace_of(&self, manifest: &Value) -> Self {
-        let namespace = manifest["metadata"]["namespace"].as_str().filter(|_| self.is_default_namespace);
+        let namespace = if self.is_default_namespace { manifest["metadata"]["namespace"].as_str() } else { None };
         Self { namespace: namespace.unwrap_or(&self.namespace).to_owned(), ..self.clone() }
     }
 

@@ -54,7 +54,9 @@ pub fn run(config: &Config, report: impl Fn(&Tick) + 'static) -> End {
         let generate = async {
             let stop = Stop::new(config)?;
             if let Some(script) = config.generator.script() {
-                if let Some(owner) = environment::find_owner(script).filter(|_| config.can_change_user) {
+                if config.can_change_user
+                    && let Some(owner) = environment::find_owner(script)
+                {
                     recorder.update(|tick| tick.needs_user = Some(owner));
                     return Ok(End::Stopped);
                 }

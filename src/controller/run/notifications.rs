@@ -143,9 +143,9 @@ async fn try_send(
     notification: &Notification,
 ) -> Result<(), SendFailure> {
     let has_failed_step = matches!(notification.kind, NotificationKind::CycleFailed | NotificationKind::RunFinished);
-    let step = match notification.record.filter(|_| has_failed_step) {
-        Some(record) => failed_step(ctx, run, record).await,
-        None => FailedStep::default(),
+    let step = match notification.record {
+        Some(record) if has_failed_step => failed_step(ctx, run, record).await,
+        _ => FailedStep::default(),
     };
     let recurrence = find_recurrence(ctx, run, notification).await;
     let variable = notification_variable(run, notification, &step, recurrence.as_ref());

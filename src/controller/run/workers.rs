@@ -136,7 +136,9 @@ async fn follow(ctx: Arc<RunContext>, plan: Arc<Plan>, run: Arc<SoakRun>, number
 
 /// Removes the values of Secrets from a tick. The `known` request names come from the spec, and must stay as they are.
 fn redact(tick: &mut Tick, redactor: &Redactor, known: &[String]) {
-    if let Some(End::Failed(message)) = tick.end.as_mut().filter(|_| !redactor.can_publish_logs()) {
+    if let Some(End::Failed(message)) = &mut tick.end
+        && !redactor.can_publish_logs()
+    {
         *message = format!("the worker failed; {}", redaction::LOG_WITHHELD);
     }
     // The text of an exception comes from the log of the script.

@@ -61,7 +61,7 @@ async fn serve_with(namespace: &Namespace, name: &str, leak: &str, mut container
     namespace.apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"leak": leak}}, "spec": spec})).await;
     let address = wait_for("the server", || async {
         let status = namespace.pods().get(name).await.ok()?.status?;
-        status.pod_ip.filter(|_| status.container_statuses.iter().flatten().any(|it| it.ready))
+        if status.container_statuses.iter().flatten().any(|it| it.ready) { status.pod_ip } else { None }
     });
     json!({"name": name, "url": format!("http://{}:8080/", address.await)})
 }

@@ -139,7 +139,7 @@ pub fn run(options: &Options) -> Result<()> {
     }
     let cluster = if uses_cluster {
         // `long-run` starts no pods, so a cluster of any mode will do.
-        let existing = cluster::running(&options.cluster).ok().filter(|_| names == [long_run::NAME]);
+        let existing = if names == [long_run::NAME] { cluster::running(&options.cluster).ok() } else { None };
         let cluster = existing.map_or_else(|| cluster::up(&cluster::Options::named(&options.cluster)), Ok)?;
         operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
         Some(cluster)
@@ -201,13 +201,17 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
     }
     let mut command = Command::new(workspace::target().join("release/soak-bench"));
     command.arg(name);
-    if let Some(cluster) = cluster.filter(|_| needs_cluster(name)) {
+    if let Some(cluster) = cluster
+        && needs_cluster(name)
+    {
         command.arg("--kubeconfig").arg(&cluster.kubeconfig).arg("--operator").arg(workspace::released_operator()?);
     }
     if name == "start" && !options.no_image {
         command.arg("--image").arg(operator_image::released()?);
     }
-    if let Some(data) = options.data.as_ref().filter(|_| name == VERDICTS) {
+    if let Some(data) = &options.data
+        && name == VERDICTS
+    {
         command.arg("--data").arg(std::path::absolute(data)?);
     }
     if name == REPORT {
@@ -217,10 +221,14 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             .arg("--directory")
             .arg(workspace::target().join("bench-report"));
     }
-    if let Some(runs) = options.runs.filter(|_| needs_cluster(name)) {
+    if let Some(runs) = options.runs
+        && needs_cluster(name)
+    {
         command.args(["--runs", &runs.to_string()]);
     }
-    if let Some(cycles) = options.cycles.filter(|_| ![VERDICTS, REPORT].contains(&name)) {
+    if let Some(cycles) = options.cycles
+        && ![VERDICTS, REPORT].contains(&name)
+    {
         command.args(["--cycles", &cycles.to_string()]);
     }
     last_line(command)

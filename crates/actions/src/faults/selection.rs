@@ -174,9 +174,11 @@ impl Candidates {
                 Err(message) => (self.probe_error, objects) = (Some(message), Vec::new()),
             }
         }
-        for pod in objects.iter().filter(|_| plan.group_by.is_some()) {
-            if let Some(place) = Place::of(pod) {
-                self.places.entry(place).or_default().push(pod.name_any());
+        if plan.group_by.is_some() {
+            for pod in &objects {
+                if let Some(place) = Place::of(pod) {
+                    self.places.entry(place).or_default().push(pod.name_any());
+                }
             }
         }
         if plan.order == TargetOrder::Oldest {
@@ -211,9 +213,11 @@ async fn read_objects(
             let message = format!("{} {name} was deleted while the targets were selected", plan.kind);
             return Err(InjectionError::Temporary { reason: Reason::Conflict, message });
         };
-        let managed_fields = object.metadata.managed_fields.take().filter(|_| keeps_managers);
+        let managed_fields = object.metadata.managed_fields.take();
         normalize(&mut object, plan);
-        object.metadata.managed_fields = managed_fields;
+        if keeps_managers {
+            object.metadata.managed_fields = managed_fields;
+        }
         bytes += serde_json::to_vec(&object).map_or(0, |text| limits::tree_bytes(&text));
         if bytes > 2 * limits::MAX_TREE {
             let message = format!("{} objects of this size are too large together: lower count or percent", plan.kind);

@@ -38,6 +38,7 @@ use soak_expr::{Scope, render_json};
 use soak_limits::{clock, memory};
 use soak_net::{
     cluster::{
+        Cluster,
         error::ApiFailure,
         kinds::{group_version_kind, uid},
         object::is_path_segment,
@@ -218,13 +219,12 @@ impl Fetcher {
         // The engine needs the reason of a restart together with its alert.
         let ends = self.restarts.find_new(selected.iter().map(Arc::as_ref), since);
         if !ends.is_empty() {
-            let MonitorCluster { name, connection } = self.cluster.borrow().clone();
-            let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
+            let Some(cluster) = self.connection_to(&cluster_name)? else { return Ok(None) };
             let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
             drop(cluster);
             let namespace = self.namespace(it.namespace.as_deref()).to_owned();
             let reader = Reader { client, namespace: &namespace, timeout: self.request_timeout / 2 };
-            let name_pod = |pod: String| if name.is_empty() { pod } else { format!("{name}/{pod}") };
+            let name_pod = |pod: String| if cluster_name.is_empty() { pod } else { format!("{cluster_name}/{pod}") };
             self.restarts.explain(ends, &reader, name_pod).await;
         }
         Ok(Some(with_cluster(&cluster_name, selected.iter().map(|pod| pods::subject(pod, since)).collect())))
@@ -237,8 +237,7 @@ impl Fetcher {
         let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
         let mut pods = objects;
         pods.retain(|pod| filter.matches(&pod.metadata) && usage::is_running(pod));
-        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
-        let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
+        let Some(cluster) = self.connection_to(&cluster_name)? else { return Ok(None) };
         let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
         let kinds = cluster.kinds.clone();
         drop(cluster);
@@ -257,20 +256,18 @@ impl Fetcher {
         let Some((cluster_name, pods)) = self.list_objects("v1", "Pod", it.namespace.as_deref()).await? else {
             return Ok(None);
         };
-        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
         let namespace = self.namespace(it.namespace.as_deref()).to_owned();
-        let Some((cluster, inspectors)) = connection?.filter(|_| name == cluster_name).zip(self.inspectors.as_mut())
-        else {
+        let Some((cluster, inspectors)) = self.connection_to(&cluster_name)?.zip(self.inspectors.as_mut()) else {
             return Ok(None);
         };
         let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
         let place = Place {
             cluster: &cluster,
-            cluster_name: &name,
+            cluster_name: &cluster_name,
             namespace: &namespace,
             api: Api::namespaced(client, &namespace),
         };
-        Ok(Some(with_cluster(&name, inspectors.update(it, &place, pods).await?)))
+        Ok(Some(with_cluster(&cluster_name, inspectors.update(it, &place, pods).await?)))
     }
 
     /// Returns the results of the inspectors of a `podLeaks` monitor.
@@ -285,8 +282,7 @@ impl Fetcher {
         let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
         // The logs of workers quote the errors of the system.
         pods.retain(|pod| filter.matches(&pod.metadata) && !pod.labels().contains_key(label::WORKER));
-        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
-        let Some(cluster) = connection?.filter(|_| name == cluster_name) else { return Ok(None) };
+        let Some(cluster) = self.connection_to(&cluster_name)? else { return Ok(None) };
         let client = cluster.clients.client(&self.ctx.account).map_err(|error| error.to_string())?;
         let api = Api::namespaced(client, self.namespace(it.namespace.as_deref()));
         let logs = match &mut self.logs {
@@ -300,6 +296,13 @@ impl Fetcher {
     /// Returns the first lines that matched in the last evaluation of a `podLogs` monitor. The next one counts only later lines.
     pub(super) fn take_lines(&mut self) -> Vec<MatchedLine> {
         self.logs.as_mut().map(LogWatch::take_lines).unwrap_or_default()
+    }
+
+    /// Returns the connection to a cluster, or `None` if the monitor has moved to another one.
+    fn connection_to(&self, cluster_name: &str) -> Result<Option<Cluster>, String> {
+        let MonitorCluster { name, connection } = self.cluster.borrow().clone();
+        let connection = connection?;
+        Ok(if name == cluster_name { connection } else { None })
     }
 
     /// Returns the namespace in the spec, or that of the run.
@@ -352,7 +355,9 @@ impl Fetcher {
             Ok(Err(message)) => return Err(message),
             Err(_) => empty_response("no complete response in time"),
         };
-        if let Some(cluster) = service_cluster.filter(|_| !matches!(response["status"].as_u64(), Some(100..400))) {
+        if let Some(cluster) = service_cluster
+            && !matches!(response["status"].as_u64(), Some(100..400))
+        {
             cluster.confirm_service_proxy().await?;
         }
         response["durationMilliseconds"] = json!(millis);

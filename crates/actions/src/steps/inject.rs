@@ -218,7 +218,7 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
         (InjectStep::PEERS, status.figures().describe_peers().map(OutputValue::Text)),
         (InjectStep::SHORTFALL, status.describe_shortfall().map(OutputValue::Text)),
         (InjectStep::INJECTED_AT, time(status.injected_at)),
-        (InjectStep::REVERTED_AT, time(ended_at.filter(|_| was_lasting))),
+        (InjectStep::REVERTED_AT, if was_lasting { time(ended_at) } else { None }),
         (InjectStep::ACTIVE_SECONDS, active.map(OutputValue::Number)),
         (InjectStep::TIME_TO_RECOVER, status.time_to_recover_seconds.map(OutputValue::Number)),
     ]

@@ -318,7 +318,10 @@ impl LoadStatus {
 
     /// Describes the last seconds, as in `200 requests/s, 0.5 % failed, P99 12 ms`. Returns `None` if no worker sends requests.
     pub fn describe_recent(&self) -> Option<String> {
-        let recent = self.recent.total().filter(|_| self.active_workers() > 0)?;
+        if self.active_workers() == 0 {
+            return None;
+        }
+        let recent = self.recent.total()?;
         let failed = format::value(recent.tally.failure_rate().unwrap_or(0.0), "%");
         let p99 = recent.tally.latency().quantile(0.99).map(|it| format!(", P99 {}", format::duration(it)));
         Some(format!("{} requests/s, {failed} failed{}", format::number(recent.rate()), p99.unwrap_or_default()))

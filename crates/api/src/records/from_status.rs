@@ -160,7 +160,7 @@ fn step_record(step: &StepStatus, logs: &BTreeMap<String, LogRecord>) -> StepRec
         state: *state,
         attempts: *attempt,
         // A failure with `continueOnFailure` has no effect on the outcome of the phase.
-        outcome: outcome(*state).filter(|_| !tolerated),
+        outcome: if *tolerated { None } else { outcome(*state) },
         started_at: *started_at,
         running_at: *running_at,
         finished_at: *finished_at,

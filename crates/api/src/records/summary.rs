@@ -6,7 +6,10 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AlertRecord, CycleHistory, Environment, EvidenceRecord, LoadRecord, MonitorRecord, Provenance, Recurrence, RunRef, SeriesRecord, Snapshot};
+use super::{
+    AlertRecord, CycleHistory, Environment, EvidenceRecord, LoadRecord, MonitorRecord, Provenance, Recurrence, RunRef,
+    SeriesRecord, Snapshot,
+};
 use crate::{
     Reason,
     checkpoint::{Cause, CheckResult, CycleCounts, CycleSummary, Failure, Outcome, RunPhase},

@@ -32,7 +32,7 @@ pub use upgrade::{Edit, Rename, is_left_for_later, upgrade};
 /// Translates the spec and the status of an object of `soak.dev`. Returns the old names in its spec.
 pub fn upgrade_object(object: &mut Value) -> Vec<Rename> {
     let is_ours = object["apiVersion"].as_str().is_some_and(|it| it.split('/').next() == Some(crate::names::GROUP));
-    let kind = object["kind"].as_str().filter(|_| is_ours).unwrap_or_default().to_owned();
+    let kind = if is_ours { object["kind"].as_str().unwrap_or_default().to_owned() } else { String::new() };
     if let Some((shape, status)) = table::status(&kind).zip(object.get_mut("status")) {
         upgrade(shape, status);
     }

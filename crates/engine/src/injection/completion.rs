@@ -74,7 +74,9 @@ impl InjectionMachine<'_> {
                 continue;
             };
             entry.needs_check = false;
-            match end.as_deref().filter(|_| [Reason::None, Reason::Aborted].contains(&self.status.termination_reason)) {
+            let has_own_reason = ![Reason::None, Reason::Aborted].contains(&self.status.termination_reason);
+            let decisive_end = if has_own_reason { None } else { end.as_deref() };
+            match decisive_end {
                 Some(EntryObservation::Failed { reason, message }) => self.start_reverting(reason, Some(message)),
                 Some(EntryObservation::Ended { by_client: true, message }) => {
                     self.start_reverting(Reason::TargetModified, None);
@@ -120,7 +122,7 @@ impl InjectionMachine<'_> {
         // The system may have recovered while the operator could not check it.
         let latest = self.observations.interrupted_at().map_or(deadline, |at| deadline.max(at + CATCH_UP_TIME));
         // After a late effect, the checks need a few seconds to confirm that the system stays healthy.
-        let checks_started_at = self.status.reverted_at.filter(|_| self.has_waited_for_effect());
+        let checks_started_at = if self.has_waited_for_effect() { self.status.reverted_at } else { None };
         let latest = checks_started_at.map_or(latest, |at| latest.max(at + MAX_CHECK_GAP));
         let is_known = match self.observations.recovery {
             RecoveryState::Healthy { .. } | RecoveryState::Unhealthy { .. } => true,
@@ -147,7 +149,7 @@ impl InjectionMachine<'_> {
         }
         let unknown_time = self.describe_unknown_recovery_time();
         let is_measured = unknown_time.is_empty() && self.pending_effect().is_none();
-        if let Some((injected, at)) = self.status.injected_at.zip(healthy_at).filter(|_| is_measured) {
+        if is_measured && let Some((injected, at)) = self.status.injected_at.zip(healthy_at) {
             let seconds = (at - injected).as_seconds_f64().max(0.0);
             self.status.time_to_recover_seconds = Some((seconds * 1_000.0).round() / 1_000.0);
             self.status.time_to_recover = format!("{seconds:.1}s");

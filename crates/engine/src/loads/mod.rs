@@ -195,7 +195,7 @@ fn advance_load<'a>(
     let is_done = activation.slots.iter().all(|slot| slot.is_done);
     let has_ended = !has_workers && (demand == Demand::Stop || activation.failure.is_some() || is_done);
     update_view(load, &activation, key.as_ref(), has_ended, &mut context.loads);
-    let failure = activation.failure.clone().filter(|_| activation.step.is_none());
+    let failure = if activation.step.is_none() { activation.failure.clone() } else { None };
     // A step must see the result first.
     let is_dropped = has_ended && key.is_none();
     load.activation = (!is_dropped).then_some(activation);
@@ -250,11 +250,14 @@ fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepK
 
 /// Returns the start and the duration of an active step that pauses the loads.
 pub(crate) fn find_pause(plan: &Plan, status: &RunState) -> Option<(DateTime<Utc>, soak_api::Duration)> {
-    let section = status.current_section.as_ref().filter(|_| !status.loads.is_empty())?;
+    if status.loads.is_empty() {
+        return None;
+    }
+    let section = status.current_section.as_ref()?;
     let phase = section.phases.last()?;
     phase.steps.iter().filter(|step| step.state == StepState::Active).find_map(|step| {
         let action = &plan.step(section.section, &phase.name, &step.name)?.action;
-        step.started_at.zip(action.pause()).filter(|_| action.pauses_loads())
+        if action.pauses_loads() { step.started_at.zip(action.pause()) } else { None }
     })
 }
 

@@ -27,12 +27,15 @@ const MAX_NAMED: usize = 6;
 impl Decision<'_, '_> {
     /// Records which requests have succeeded, until the load has worked.
     pub(super) fn note_first_requests(&mut self, tick: &Tick) {
+        if self.load.has_worked {
+            return;
+        }
         // The iterations of a k6 script for Redis or Kafka have no requests.
         let has_only_exceptions = self.plan.spec.k6.is_some() && tick.requests.keys().all(|name| name == SCRIPT);
-        if has_only_exceptions && !self.load.has_worked && tick.started > tick.total().failures {
+        if has_only_exceptions && tick.started > tick.total().failures {
             self.load.first_requests.insert(String::new(), true);
         }
-        for (name, tally) in tick.requests.iter().filter(|_| !self.load.has_worked) {
+        for (name, tally) in &tick.requests {
             // A script can contain requests that are meant to fail, so any success counts for it.
             let is_planned = self.checks_each_name() && self.load.totals.requests.contains_key(name);
             let name = if is_planned { name.clone() } else { String::new() };
@@ -69,12 +72,13 @@ impl Decision<'_, '_> {
                 ..Failure::default()
             });
         }
-        let origin =
-            self.activation.origin.and_then(DateTime::from_timestamp_millis).filter(|_| self.activation.step.is_some());
+        let origin = self.activation.origin.and_then(DateTime::from_timestamp_millis);
         let needed = self.plan.duration.map_or(TimeDelta::zero(), |duration| duration.as_chrono() + DRAIN_TIME);
         let has_workers = self.activation.slots.iter().any(|slot| !slot.is_done);
-        if origin
-            .is_some_and(|origin| has_workers && self.is_overdue(origin + self.step.timeout.as_chrono().max(needed)))
+        if self.activation.step.is_some()
+            && origin.is_some_and(|origin| {
+                has_workers && self.is_overdue(origin + self.step.timeout.as_chrono().max(needed))
+            })
         {
             let message = format!("had not finished after {}", self.step.timeout);
             self.activation.failure.get_or_insert(Failure { reason: Reason::Timeout, message, ..Failure::default() });
@@ -82,7 +86,10 @@ impl Decision<'_, '_> {
     }
 
     fn check_first_requests(&mut self) {
-        let Some(origin) = self.activation.origin.filter(|_| !self.load.has_worked) else { return };
+        if self.load.has_worked {
+            return;
+        }
+        let Some(origin) = self.activation.origin else { return };
         let slots = &self.activation.slots;
         let elapsed = slots.iter().filter_map(|slot| slot.reported_until).max().map_or(0, |until| until - origin);
         let is_done = slots.iter().all(|slot| slot.is_done);

@@ -181,7 +181,8 @@ fn update_alerts(
         observation.is_known(*rule, subject) && is_on_current_cluster(monitor, roles, subject)
     });
     active.extend(current.map(|((rule, subject), it)| (*rule, subject.clone(), it.clone())));
-    let cluster = resolve_cluster(monitor, roles).filter(|_| monitor.is_watching()).unwrap_or_default();
+    let cluster =
+        if monitor.is_watching() { resolve_cluster(monitor, roles).unwrap_or_default() } else { String::new() };
     for (rule, (subject, condition)) in take_missed_conditions(monitor, &cluster, observation, alerts, context) {
         if is_on_current_cluster(monitor, roles, subject) {
             active.retain(|it| (&it.0, &it.1) != (rule, subject));
@@ -213,13 +214,17 @@ fn update_alerts(
             alerts,
             context,
         );
-        if let Some(end) = alert.resolved_at.filter(|_| index == monitor_failed) {
+        if index == monitor_failed
+            && let Some(end) = alert.resolved_at
+        {
             add_failed_time(alerts, &monitor.name, alert.since..end);
         }
     }
     // A monitor doesn't fail during a short outage of its cluster, but it can miss changes.
     let outage = context.observations.clusters.get(&cluster).and_then(|cluster| cluster.outages.latest().cloned());
-    if let Some(outage) = outage.filter(|_| observation.error.is_none()) {
+    if let Some(outage) = outage
+        && observation.error.is_none()
+    {
         add_failed_time(alerts, &monitor.name, outage);
     }
     // A pending alert whose condition is false again is removed.
@@ -443,7 +448,10 @@ pub(super) fn cycle_failure(
     policies: &[AlertPolicy],
     now: DateTime<Utc>,
 ) -> Option<Failure> {
-    let alerts = status.alerts.as_ref().filter(|_| section.section == SectionKind::Cycle)?;
+    if section.section != SectionKind::Cycle {
+        return None;
+    }
+    let alerts = status.alerts.as_ref()?;
     let has_fired =
         |alert: &&Alert| policies.contains(&alert.policy) && was_firing_during(alert, section.started_at, now);
     let fired = alerts.items.iter().filter(has_fired);

@@ -67,7 +67,10 @@ pub(crate) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTim
     phase.attempt += 1;
     phase.started_at = at;
     phase.deadline = plan.timeout.map(|timeout| at + timeout.as_chrono());
-    let failure = phase.failure.take().filter(|_| phase.steps.iter().all(|status| status.state != StepState::Failed));
+    let mut failure = phase.failure.take();
+    if phase.steps.iter().any(|status| status.state == StepState::Failed) {
+        failure = None;
+    }
     (phase.finished_at, phase.outcome, phase.delayed_at) = (None, None, None);
     for status in &mut phase.steps {
         match (status.state, &failure) {
@@ -235,7 +238,10 @@ fn is_phase_wanted(
     context: &mut Context<'_>,
 ) -> bool {
     let has_started = phase.steps.iter().any(|step| step.state != StepState::Waiting || step.attempt > 0);
-    let Some(when) = plan.when.as_ref().filter(|_| !has_started && !section.suspended) else { return true };
+    if has_started || section.suspended {
+        return true;
+    }
+    let Some(when) = &plan.when else { return true };
     if monitor::delays_conditions(section, &std::iter::once(when), phase.started_at, context) {
         return false;
     }

@@ -95,6 +95,18 @@ pub(crate) fn timeout(plan: &Plan, section: &SectionStatus) -> soak_api::Duratio
     plan.section_timeout(if in_finally { SectionKind::Cleanup } else { section.section })
 }
 
+/// Returns the part of a key that all steps of a section share.
+const fn key_without_step(section: &SectionStatus, run_attempt: u32) -> StepKey {
+    StepKey {
+        run_attempt,
+        section: section.section,
+        cycle: section.cycle,
+        phase: String::new(),
+        step: String::new(),
+        attempt: 0,
+    }
+}
+
 fn advance_phases(
     plan: &Plan,
     section: &mut SectionStatus,
@@ -103,14 +115,7 @@ fn advance_phases(
     context: &mut Context<'_>,
 ) {
     let plans = plan.section(section.section);
-    let key = StepKey {
-        run_attempt: status.attempt,
-        section: section.section,
-        cycle: section.cycle,
-        phase: String::new(),
-        step: String::new(),
-        attempt: 0,
-    };
+    let key = key_without_step(section, status.attempt);
     outages::judge_phase(plans, section, status, context);
     delays::extend_deadlines(plans, section, &key, status.suspended_at.is_some(), context);
     let cause = stop_reason(plan, section, &key, status, context);
@@ -177,9 +182,11 @@ fn advance_phases(
     }
     if outcome == Outcome::Succeeded {
         // A section whose last phase has succeeded has finished in time.
-        section.failure = section.failure.take().or(cause.filter(|_| !is_last));
+        if !is_last {
+            section.failure = section.failure.take().or(cause);
+        }
     } else {
-        if let Some(retry) = allowed_retry.filter(|_| is_retried) {
+        if is_retried && let Some(retry) = allowed_retry {
             // The status keeps the failed attempt until then, so that an interruption records it.
             let is_due = context.has_reached(finished_at + backoff(retry.backoff.as_chrono(), current.attempt));
             current.was_suspended |= is_due && status.suspended_at.is_some();
@@ -189,7 +196,7 @@ fn advance_phases(
             return;
         }
         // A failure that a retry could have repaired doesn't decide the section.
-        let failure = cause.filter(|_| allowed_retry.is_some()).unwrap_or(failure);
+        let failure = if allowed_retry.is_some() { cause.unwrap_or(failure) } else { failure };
         let message = format!("{}: {}", current.name, failure.message);
         if section.failure.is_some() {
             // The section keeps only its first failure, so an event warns users that this `finally` phase may not have cleaned up.

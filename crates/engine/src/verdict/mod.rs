@@ -234,8 +234,9 @@ fn rate_verdict(plan: &Plan, passed: u64, trials: u64, required: f64, confidence
 /// Returns the interval that [`rate_verdict`] is based on.
 fn interval(plan: &Plan, passed: u64, trials: u64, confidence: f64) -> Option<Interval> {
     match (plan.criteria.early_stop, plan.criteria.min_success_rate) {
+        (EarlyStop::Sequential, Some(_)) if trials == 0 => None,
         (EarlyStop::Sequential, Some(required)) => {
-            soak_analysis::anytime_interval(passed, trials, required, confidence).filter(|_| trials > 0)
+            soak_analysis::anytime_interval(passed, trials, required, confidence)
         }
         _ => soak_analysis::success_interval(passed, trials, confidence),
     }

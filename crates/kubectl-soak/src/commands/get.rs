@@ -229,7 +229,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
     for line in findings::lines(&status.findings) {
         let _ = writeln!(text, "{}", format_line(&clean(&line), columns));
     }
-    let section = status.current_section.as_ref().filter(|_| !status.phase.is_final());
+    let section = if status.phase.is_final() { None } else { status.current_section.as_ref() };
     let cycle = section.map(|section| section.cycle.to_string());
     let is_current = |injection: &&FailureInjection| {
         let is_active = injection.status.as_ref().is_none_or(|status| !status.phase.is_final());
@@ -355,13 +355,14 @@ fn section_rows(run: &SoakRun, section: &SectionStatus, now: DateTime<Utc>) -> V
         name,
         state: section.outcome.map_or("Running", |outcome| outcome.as_str()).to_owned(),
         time: elapsed(section.started_at, section.finished_at.unwrap_or(now)),
-        details: deadline(Some(section.deadline).filter(|_| section.finished_at.is_none()), now),
+        details: if section.finished_at.is_none() { deadline(Some(section.deadline), now) } else { String::new() },
     }];
     for phase in &section.phases {
         let attempt = if phase.attempt > 1 { format!("attempt {}, ", phase.attempt) } else { String::new() };
         let details = match &phase.failure {
             Some(failure) => format!("{}: {}", failure.reason, failure.message),
-            None => deadline(phase.deadline.filter(|_| phase.finished_at.is_none()), now),
+            None if phase.finished_at.is_none() => deadline(phase.deadline, now),
+            None => String::new(),
         };
         rows.push(Row {
             depth: 1,
@@ -394,7 +395,10 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
     let attempt = if step.attempt > 1 { format!("attempt {}", step.attempt) } else { String::new() };
     let retry = step.retry_at.filter(|at| step.state == StepState::Waiting && *at > now);
     let retry = retry.map(|at| format!("retry in {}", elapsed(now, at))).unwrap_or_default();
-    let pod = step.pod.as_ref().filter(|_| step.state.is_live()).map(|pod| format!("pod {pod}")).unwrap_or_default();
+    let pod = match &step.pod {
+        Some(pod) if step.state.is_live() => format!("pod {pod}"),
+        _ => String::new(),
+    };
     let parts = [attempt, retry, pod, step.reason.to_string(), step.message.clone()];
     Row {
         depth: 2,

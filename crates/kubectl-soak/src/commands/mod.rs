@@ -204,7 +204,10 @@ fn validate_files(files: &[PathBuf], roles: Option<Target>, format: Option<DataF
         return Err(CliError::NoObjects);
     }
     let is_valid = checked.iter().all(|it| it.problems.is_empty());
-    if let Some(target) = roles.filter(|_| is_valid && format.is_none()) {
+    if is_valid
+        && format.is_none()
+        && let Some(target) = roles
+    {
         match rbac::find_accounts(&manifests, &crate::input::runs::templates(&manifests), &target) {
             Ok(accounts) => print(&access::render(&accounts, &Kinds::default()))?,
             Err(error) => warn(format_args!("warning: failed to find the roles; use `kubectl soak rbac`: {error}")),

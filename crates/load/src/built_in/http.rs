@@ -112,7 +112,10 @@ async fn read_body(
     };
     let mut result = Ok(());
     while let Some(frame) = body.frame().await.transpose()? {
-        if let Some(data) = frame.data_ref().filter(|_| result.is_ok() && !is_found.get()) {
+        if let Some(data) = frame.data_ref()
+            && result.is_ok()
+            && !is_found.get()
+        {
             result = decoder.write_all(data).and_then(|()| decoder.flush());
         }
     }

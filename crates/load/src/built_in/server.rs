@@ -157,7 +157,10 @@ impl Server {
     /// Starts to open a successor if one is due. Returns whether the current connection ends with its next request.
     fn replace_if_due(self: &Rc<Self>, now: Instant) -> bool {
         let is_due = self.next_replacement.get() <= now && !self.awaits_successor.get();
-        let Some(interval) = self.replacement_interval.filter(|_| is_due) else { return false };
+        if !is_due {
+            return false;
+        }
+        let Some(interval) = self.replacement_interval else { return false };
         // A fixed interval could always hit the same request of the mix.
         self.next_replacement.set(now + interval.mul_f64(0.5 + fastrand::f64()));
         if now < self.successors_from.get() {

@@ -99,8 +99,9 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
     let name = shorten_name(name);
     let mut usage = plan.source.has_resources().then(|| usage::samples(&name, &value));
     // Without a response, `response.error` contains the reason.
-    let request_error = value["error"].as_str().filter(|_| matches!(plan.source, Source::Http(_))).map(str::to_owned);
-    let matches = value["pattern"].as_str().filter(|_| matches!(plan.source, Source::PodLogs(_)));
+    let request_error =
+        if matches!(plan.source, Source::Http(_)) { value["error"].as_str().map(str::to_owned) } else { None };
+    let matches = if matches!(plan.source, Source::PodLogs(_)) { value["pattern"].as_str() } else { None };
     let matches = matches.map(|pattern| format!("the log matches `{pattern}` (new lines: {})", value["matches"]));
     let is_absent = value.is_null();
     let has_request_failed = request_error.is_some() || value["status"].as_u64() >= Some(400);
@@ -112,7 +113,10 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
         Ok(sample) => (sample, None),
         Err(error) => (None, Some(error)),
     };
-    if let Some(sample) = sample.filter(|_| plan.keeps_subjects && !name.is_empty()) {
+    if let Some(sample) = sample
+        && plan.keeps_subjects
+        && !name.is_empty()
+    {
         usage.get_or_insert_with(|| usage::subject(&name)).series.insert(usage::VALUE.into(), sample);
     }
     let has_value = error.is_none();
@@ -147,7 +151,11 @@ fn evaluate_subject(plan: &MonitorPlan, scope: &Scope, subject: Subject) -> Subj
             Ok(false) => None,
             // Without a sample, conditions on `value` are not met.
             Err(_) if sample.is_none() && needs_value() => {
-                absence.clone().or(missing_value.clone()).filter(|_| decides)
+                if decides {
+                    absence.clone().or(missing_value.clone())
+                } else {
+                    None
+                }
             }
             Err(problem) if problem.is_missing() => {
                 decides.then(|| absence.clone().unwrap_or_else(|| format!("alert {}: {problem}", rule.name)))
@@ -404,7 +412,9 @@ impl MonitorObservation {
         let mut failed_conditions = BTreeSet::new();
         let mut pods = Vec::new();
         for SubjectEvaluation { name, sample, usage, matched_rules, failed_rules, error: _ } in subjects {
-            pods.extend(usage.filter(|_| sampled));
+            if sampled {
+                pods.extend(usage);
+            }
             if let (Some(sample), true) =
                 (sample, sampled || is_extreme || self.has_new_condition(&name, &matched_rules))
             {

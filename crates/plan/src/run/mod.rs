@@ -21,7 +21,6 @@ use sha2::{Digest, Sha256};
 
 use super::{FailureRules, monitor::MonitorPlan};
 use crate::PlanError;
-use steps::{fault_loads, for_each, injections, phase::{parse_phases, parse_section, parse_setup}, step, timeouts};
 use soak_api::{
     Duration, Retry, SoakRunSpec, Step,
     checkpoint::{MAX_STEPS, SectionKind},
@@ -35,13 +34,23 @@ use soak_api::{
     },
 };
 use soak_expr::{Condition, Scope, VariableNames};
+use steps::{
+    fault_loads, for_each, injections,
+    phase::{parse_phases, parse_section, parse_setup},
+    step, timeouts,
+};
 
 pub use clusters::{ClusterPlan, ClusterPlans};
-pub use criteria::{AcceptedPlan, CheckPlan, CheckTime, ComparisonPlan, CoveragePlan, CriteriaPlan, LoadFigure, MetricPlan, MetricSource, OperationPlan, Period, ReleasePlan, TimeFilter};
-pub use steps::{AssertionPlan, InjectionTiming, LoadRecovery, PhasePlan, RepairRole, StepGroup, StepItem, StepPlan, Trouble, clients_faults};
+pub use criteria::{
+    AcceptedPlan, CheckPlan, CheckTime, ComparisonPlan, CoveragePlan, CriteriaPlan, LoadFigure, MetricPlan,
+    MetricSource, OperationPlan, Period, ReleasePlan, TimeFilter,
+};
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
-
+pub use steps::{
+    AssertionPlan, InjectionTiming, LoadRecovery, PhasePlan, RepairRole, StepGroup, StepItem, StepPlan, Trouble,
+    clients_faults,
+};
 
 /// Name of the only phase of the setup.
 pub const SETUP: &str = "setup";

@@ -10,9 +10,9 @@ use serde_json::Value;
 use super::{
     super::FailureRules,
     ClusterPlans, base_variables,
-    steps::for_each::{self, Item},
     notifications::NOTIFICATION_FIELDS,
     step::AssertionPlan,
+    steps::for_each::{self, Item},
 };
 use crate::{
     PlanError,
@@ -258,7 +258,10 @@ impl<'a> KnownNames<'a> {
                 self.read_loads.borrow_mut().extend(self.loads.iter().filter(is_read).cloned());
             }
             // Fields in `has()` and after `.?` can be missing.
-            let Some(field) = field.filter(|_| !optional) else { continue };
+            if optional {
+                continue;
+            }
+            let Some(field) = field else { continue };
             let (known, problem) = match (variable, self.clusters) {
                 ("params", _) => (self.parameters.contains_key(field), "no such parameter in spec.parameters"),
                 ("roles", Some(clusters)) => (clusters.roles.contains_key(field), "no such role in spec.roles"),

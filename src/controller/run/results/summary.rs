@@ -56,12 +56,8 @@ pub async fn store_summary(task_ctx: &TaskContext) -> TaskResult {
         success_rate_without_transient: figures.without_transient.map(share),
         recent_cycles: status.recent_cycles.clone(),
         setup: task_ctx.plan.setup.as_ref().and_then(|_| setup_summary(&status)),
-        cleanup: task_ctx
-            .plan
-            .cleanup
-            .as_ref()
-            .filter(|_| status.cleanup_completed)
-            .map(|_| section(status.cleanup_failure.clone())),
+        cleanup: (task_ctx.plan.cleanup.is_some() && status.cleanup_completed)
+            .then(|| section(status.cleanup_failure.clone())),
         provenance: Some(start.manifest).filter(|manifest| !manifest.spec_digest.is_empty()),
         snapshots: start.snapshot.into_iter().chain(end).collect(),
         alerts: monitors::latest_alerts(&status),
@@ -110,8 +106,11 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
     if let Some(retention) = retention {
         // Otherwise, failed runs would displace the last successful one, and their regression would become the next baseline.
         let uses_last_runs = task_ctx.plan.criteria.baseline.as_ref().is_some_and(|it| it.last_runs.is_some());
-        let checks = task_ctx.run.status.as_ref().and_then(|status| status.checks.as_ref()).filter(|_| uses_last_runs);
-        let baseline = checks.map_or(&[][..], |checks| &checks.baseline.runs);
+        let checks = task_ctx.run.status.as_ref().and_then(|status| status.checks.as_ref());
+        let baseline = match checks {
+            Some(checks) if uses_last_runs => &checks.baseline.runs[..],
+            _ => &[],
+        };
         match objects.delete_expired(run, baseline, retention, clock::now()).await {
             Ok(0) => {}
             Ok(count) => info!(count, "deleted old runs from the object store"),
@@ -126,9 +125,9 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
 /// cleanup.
 fn required_records(summary: &SummaryRecord) -> Vec<RecordPart> {
     let succeeded = summary.verdict.phase == checkpoint::RunPhase::Succeeded;
-    let setup = summary.setup.iter().filter(|_| succeeded).map(|_| RecordPart::Setup);
-    let cleanup = summary.cleanup.iter().filter(|_| succeeded).map(|_| RecordPart::Cleanup);
-    setup.chain((1..=summary.cycles.completed).map(RecordPart::Cycle)).chain(cleanup).collect()
+    let setup = (succeeded && summary.setup.is_some()).then_some(RecordPart::Setup);
+    let cleanup = (succeeded && summary.cleanup.is_some()).then_some(RecordPart::Cleanup);
+    setup.into_iter().chain((1..=summary.cycles.completed).map(RecordPart::Cycle)).chain(cleanup).collect()
 }
 
 /// Returns the summary of the setup if it has finished.

@@ -57,17 +57,10 @@ impl AlertRecord {
             resolved_at,
             cause,
         } = alert.clone();
-        Some(Self {
-            monitor,
-            alert,
-            subject,
-            severity,
-            policy,
-            since,
-            fired_at: fired_at.filter(|_| state != AlertState::Pending)?,
-            resolved_at,
-            cause,
-        })
+        if state == AlertState::Pending {
+            return None;
+        }
+        Some(Self { monitor, alert, subject, severity, policy, since, fired_at: fired_at?, resolved_at, cause })
     }
 }
 

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::records::{AlertRecord, MonitorRecord, SectionSummary, SummaryRecord};
 use crate::checkpoint::{CycleSummary, Outcome, RunPhase};
+use crate::records::{AlertRecord, MonitorRecord, SectionSummary, SummaryRecord};
 
 /// Maximum number of failed cycles in an entry.
 const MAX_CYCLES: usize = 5;

@@ -7,7 +7,9 @@
 use serde::Serialize;
 
 use super::{digest, json};
-use crate::records::{CycleRecord, Environment, LoadRecord, LogRecord, MonitorRecord, RunRef, Snapshot, StepRecord, SummaryRecord};
+use crate::records::{
+    CycleRecord, Environment, LoadRecord, LogRecord, MonitorRecord, RunRef, Snapshot, StepRecord, SummaryRecord,
+};
 use crate::{
     checkpoint::Outcome,
     text::{cut, tail},

@@ -300,3 +300,9 @@ fn rare_record_of_invalid_spec_fits_limit() {
     assert_valid(&validator(1), text.text());
     assert!(serde_json::from_str::<SummaryRecord>(text.text()).unwrap().truncated);
 }
+
+#[test]
+fn digest_matches_published_test_vector() {
+    // FIPS 180-2, appendix B.1.
+    assert_eq!(digest("abc"), "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+}

@@ -123,4 +123,3 @@ impl Shortfall {
         matches!(self, Self::NoPacket | Self::NoClient | Self::PeerReplaced)
     }
 }
-

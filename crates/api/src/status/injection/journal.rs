@@ -98,4 +98,3 @@ pub struct JournalEntry {
 fn anything(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
 }
-

@@ -153,4 +153,3 @@ pub struct FillTask {
     /// Command-line arguments that say how full the volume becomes.
     pub arguments: Vec<String>,
 }
-

@@ -21,15 +21,15 @@ pub(super) fn evaluate(
         status: CheckStatus { name: check.name.clone(), outcome, message },
         evidence,
     };
-    let Some(own) = evidence.value.filter(|_| own_status.outcome == Outcome::Succeeded) else {
+    let (Outcome::Succeeded, Some(own)) = (own_status.outcome, evidence.value) else {
         return result(Outcome::Inconclusive, own_status.message, evidence);
     };
     let mut others = Vec::new();
     for (phase, reference) in &comparison.references {
         let measured = measure(reference);
-        match measured.evidence.value.filter(|_| measured.status.outcome == Outcome::Succeeded) {
-            Some(value) => others.push(ComparedPhase { phase: phase.clone(), value }),
-            None => return result(Outcome::Inconclusive, measured.status.message, evidence),
+        match (measured.status.outcome, measured.evidence.value) {
+            (Outcome::Succeeded, Some(value)) => others.push(ComparedPhase { phase: phase.clone(), value }),
+            _ => return result(Outcome::Inconclusive, measured.status.message, evidence),
         }
     }
     let ComparisonPlan { change, min_difference, .. } = *comparison;
@@ -153,7 +153,10 @@ impl Sentence<'_> {
     /// Returns the function of the program that accounts for more than half of the additional CPU.
     #[expect(clippy::cast_precision_loss, reason = "there are few phases")]
     fn find_function(&self) -> Option<&FunctionTime> {
-        let (own, others) = self.find_figures().filter(|_| self.check.metric.source.is_cpu_per_request())?;
+        if !self.check.metric.source.is_cpu_per_request() {
+            return None;
+        }
+        let (own, others) = self.find_figures()?;
         let increase = |measure: &dyn Fn(&PhaseCpu) -> Option<f64>| {
             let before: f64 = others.iter().map(|phase| measure(phase)).sum::<Option<f64>>()?;
             Some(measure(own)? - before / others.len() as f64)

@@ -206,7 +206,10 @@ fn evaluate_coverage(coverage: &CoveragePlan, state: &ChecksState, completed: u3
     let CoveragePlan { name, condition, min_cycles } = coverage;
     let (cycles, error) = state.coverage.get(name).cloned().unwrap_or_default();
     let outcome = if cycles >= *min_cycles { Outcome::Succeeded } else { Outcome::Inconclusive };
-    let error = error.filter(|_| cycles == 0).map(|error| format!("; latest error: {error}")).unwrap_or_default();
+    let error = match error {
+        Some(error) if cycles == 0 => format!("; latest error: {error}"),
+        _ => String::new(),
+    };
     let source = text::cut(condition.source(), text::MESSAGE);
     let message =
         format!("`{source}` was true in {cycles} of {completed} cycles; must be true in at least {min_cycles}{error}");

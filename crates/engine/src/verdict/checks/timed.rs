@@ -102,7 +102,7 @@ impl Moment {
 pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunState, context: &Context<'_>) {
     episodes::update(plan, status, context);
     let first_cycle_at =
-        status.alerts.as_ref().and_then(|it| it.first_cycle_at).filter(|_| status.termination.is_none());
+        if status.termination.is_none() { status.alerts.as_ref().and_then(|it| it.first_cycle_at) } else { None };
     let cpu = cpu::add_recent(plan, counted, status, context);
     let phases = status.current_section.as_ref().map_or(&[][..], |section| &section.phases);
     for check in plan.criteria.sampling_checks().filter(|check| check.is_timed()) {
@@ -209,7 +209,7 @@ fn add(check: &CheckPlan, moments: &[Moment], state: &mut ChecksState) {
 
 /// Returns the next value of the series: the mean of a batch, or the percentile of a block that the batch has filled.
 fn next_value(check: &CheckPlan, batch: &Batch, block: &mut Batch) -> Option<f64> {
-    let Some(of) = check.time.of.filter(|_| check.statistic == Statistic::GrowthPerHour) else { return batch.mean() };
+    let (Statistic::GrowthPerHour, Some(of)) = (check.statistic, check.time.of) else { return batch.mean() };
     block.merge(batch);
     (block.count() >= block_size(check)).then(|| std::mem::take(block).quantile(of.quantile()))?
 }

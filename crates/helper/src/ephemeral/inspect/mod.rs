@@ -199,7 +199,10 @@ impl Inspector {
     async fn profile(&mut self, age: Duration) -> bool {
         let is_wanted = self.config.profiles_cpu && self.config.collections == Collections::Allowed;
         let is_due = is_wanted && !self.is_starting && self.schedule.is_profile_due(age);
-        let Some(program) = self.program.as_mut().filter(|_| is_due) else { return false };
+        if !is_due {
+            return false;
+        }
+        let Some(program) = &mut self.program else { return false };
         let pause = program.profile_cpu().await;
         self.schedule.record_profile(age, pause);
         true

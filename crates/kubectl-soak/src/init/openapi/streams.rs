@@ -48,6 +48,8 @@ pub(super) fn is_stream(document: &Document, path: &str, fields: &Value) -> bool
     let read = |text: &Value| text::head(text.as_str().unwrap_or_default(), MAX_TEXT).to_owned();
     let first_sentence = |field: &str| read(&fields[field]).split(['.', '\n']).next().unwrap_or_default().to_owned();
     let of_responses = successes.iter().map(|(_, response)| read(&response["description"]));
+    // Generators write the name of a type there, such as `WatchInfo`.
+    let of_responses = of_responses.filter(|text| text.contains(' '));
     let mut sentences = ["summary", "description"].map(first_sentence).into_iter().chain(of_responses);
     let id = words(&read(&fields["operationId"]));
     are_all_types == Some(true)

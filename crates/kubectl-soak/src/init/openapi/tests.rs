@@ -265,10 +265,14 @@ fn streams_are_left_out_whatever_their_type_but_resources_with_such_names_are_no
         "/d": get(json!([{"name": "stream", "in": "query", "schema": {"default": true}}])),
         "/logs": get(json!([{"name": "follow", "in": "query", "schema": {"default": false}}])),
         "/flows": with("summary", "Returns a stream of authentication flows"),
+        "/subscription": {"get": {"responses": {"200": {"description": "WatchInfo"}}}},
         "/streams": with("summary", "List streams"),
         "/watchers": with("summary", "List the users who watch a repository"),
     }));
-    assert_eq!(urls(&load(&document, &shape()).0), ["/flows", "/logs?follow=false", "/streams", "/watchers"]);
+    assert_eq!(
+        urls(&load(&document, &shape()).0),
+        ["/flows", "/logs?follow=false", "/streams", "/subscription", "/watchers"]
+    );
 }
 
 #[test]

@@ -244,7 +244,9 @@ pub(crate) fn find_missing_faults(run: &RunRecords) -> Vec<MissingFault> {
                 let cause = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
                 if is_injection(record, step) {
                     *fault = None;
-                } else if let Some(fault) = fault.as_mut().filter(|_| !cause.is_empty()) {
+                } else if let Some(fault) = fault.as_mut()
+                    && !cause.is_empty()
+                {
                     fault.cause = cause;
                 }
             }

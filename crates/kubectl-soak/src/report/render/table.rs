@@ -144,10 +144,10 @@ pub(super) fn operation_table(report: &Report) -> Table {
 pub(super) fn load_table(load: &LoadRecord) -> Table {
     let cells = |RequestsRecord { figures, causes, .. }: &RequestsRecord| {
         let Figures { requests, failures, p50_seconds, p95_seconds, p99_seconds, max_seconds } = *figures;
-        let failed = figures
-            .failure_rate()
-            .filter(|_| failures > 0)
-            .map_or_else(|| "0".into(), |it| format!("{failures} ({})", share(it)));
+        let failed = match figures.failure_rate() {
+            Some(rate) if failures > 0 => format!("{failures} ({})", share(rate)),
+            _ => "0".into(),
+        };
         let causes: Vec<String> = causes
             .iter()
             .take(13)
@@ -165,7 +165,9 @@ pub(super) fn load_table(load: &LoadRecord) -> Table {
             causes.join(", "),
         ]
     };
-    let named = load.by_name.iter().filter(|_| load.by_name.len() > 1).map(|(name, it)| (name.as_str(), cells(it)));
-    let rows = std::iter::once(("all", cells(&load.total))).chain(named).map(|(name, cells)| (name.to_owned(), cells));
-    Table::new(["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"], rows)
+    let mut rows = vec![("all".to_owned(), cells(&load.total))];
+    if load.by_name.len() > 1 {
+        rows.extend(load.by_name.iter().map(|(name, it)| (name.clone(), cells(it))));
+    }
+    Table::new(["requests", "per second", "failed", "median", "P95", "P99", "max", "causes"], rows.into_iter())
 }

@@ -20,9 +20,11 @@ pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
                 report.checks.iter().filter(|it| it.status.outcome == Outcome::Failed).map(|it| &it.evidence);
             failed.any(|it| it.metric_name() == metric && it.window.is_some())
         };
-        if let Some(period) = slow_period.filter(|_| !has_failed_window(latency)) {
+        if let Some(period) = slow_period
+            && !has_failed_window(latency)
+        {
             let subject = format!("The {} of the load {name}", label(period.statistic));
-            let description = describe_period(&subject, &period, "s", find_fault(run, period.time));
+            let description = describe_period(&subject, period, "s", find_fault(run, period.time));
             let collection =
                 circumstances::collection(&run.sections().collect::<Vec<_>>(), &[period.time], period.worst / 2.0);
             found.push(collection.map(|clause| words::extend(&description, &clause)).unwrap_or(description));
@@ -37,9 +39,12 @@ pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
         let is_checked = checks.any(|it| {
             it.metric_name() == latency && it.statistic == Some(Statistic::GrowthPerHour) && it.value.is_some()
         });
-        found.extend(decay.filter(|_| !is_checked).and_then(|Decay { statistic, drift }| {
-            Some(format!("The {} of the load {name} {}.", label(statistic), drifts::describe_drift(&drift, "s")?))
-        }));
+        if !is_checked
+            && let Some(Decay { statistic, drift }) = *decay
+            && let Some(change) = drifts::describe_drift(&drift, "s")
+        {
+            found.push(format!("The {} of the load {name} {change}.", label(statistic)));
+        }
     }
     found
 }

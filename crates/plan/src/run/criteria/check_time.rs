@@ -1,9 +1,10 @@
 //! Parsed fields of a check that concern time: `window`, `during`, `outside` and `of`.
 
 use super::{LoadFigure, MetricPlan, MetricSource, checks::find_named};
-use crate::{run::{PhasePlan, Plan}, 
+use crate::{
     PlanError,
     monitor::{RESTARTS, Source},
+    run::{PhasePlan, Plan},
 };
 use soak_api::{
     Duration, MetricName, RequestFigure,

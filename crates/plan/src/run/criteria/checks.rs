@@ -5,10 +5,15 @@ use std::sync::Arc;
 use chrono::NaiveDate;
 use serde_json::Value;
 
-use super::{CheckTime, ComparisonPlan, comparison::UNLIMITED, thresholds::{Scale, find_ambiguous_minutes}};
-use crate::{run::{LoadPlan, PhasePlan}, 
+use super::{
+    CheckTime, ComparisonPlan,
+    comparison::UNLIMITED,
+    thresholds::{Scale, find_ambiguous_minutes},
+};
+use crate::{
     PlanError,
     monitor::{MonitorPlan, RESOURCES, RESTARTS, Source, resources},
+    run::{LoadPlan, PhasePlan},
 };
 use soak_analysis::Range;
 use soak_api::{
@@ -259,13 +264,16 @@ impl Metrics<'_> {
         let is_certain =
             is_rate || per.is_some() || explicit_unit.is_some() || metric.has_fixed_unit && metric.unit == Unit::Number;
         let accepted_thresholds = accept.iter().flat_map(|it| [("accept.min", &it.min), ("accept.max", &it.max)]);
-        let mut thresholds =
-            [("min", min), ("max", max)].into_iter().chain(accepted_thresholds).filter(|_| !is_certain);
+        let mut thresholds = [("min", min), ("max", max)].into_iter().chain(accepted_thresholds);
         let find_ambiguity = |threshold: &Value| match scale.find_ambiguity(threshold, &metric.name) {
             None if !metric.has_fixed_unit => find_ambiguous_minutes(threshold, &metric.name, unit),
             found => found,
         };
-        let warning = thresholds.find_map(|(field, it)| Some(invalid(field, &find_ambiguity(it.as_ref()?)?)));
+        let warning = if is_certain {
+            None
+        } else {
+            thresholds.find_map(|(field, it)| Some(invalid(field, &find_ambiguity(it.as_ref()?)?)))
+        };
         Ok(CheckPlan { unit: unit.symbol(), range, accepted, warning, ..plan })
     }
 

@@ -1,7 +1,10 @@
 //! Parsed field `comparedWith` of a check, which compares one phase with others of the same run.
 
 use super::{CheckPlan, Period, TimeFilter, checks::find_named, thresholds::Scale};
-use crate::{PlanError, run::{PhasePlan, references::check_unique}};
+use crate::{
+    PlanError,
+    run::{PhasePlan, references::check_unique},
+};
 use soak_analysis::Range;
 use soak_api::{
     spec::criteria::{Check, ComparedWith, MAX_COMPARED_PHASES, Statistic},

@@ -8,12 +8,15 @@ mod thresholds;
 
 use std::sync::Arc;
 
-use super::{LoadPlan, PhasePlan, StepPlan, parse_fraction, references::{KnownNames, RESULTS, check_unique}};
-use checks::Metrics;
+use super::{
+    LoadPlan, PhasePlan, StepPlan, parse_fraction,
+    references::{KnownNames, RESULTS, check_unique},
+};
 use crate::{
     PlanError,
     monitor::{MonitorPlan, Source},
 };
+use checks::Metrics;
 use soak_api::{
     SoakRunSpec,
     spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, MAX_NOT_TESTED, Statistic},
@@ -103,8 +106,7 @@ impl CriteriaPlan {
         }
         let checks = parse_checks(&spec.criteria, Metrics { phases, loads, monitors })?;
         check_baseline(spec)?;
-        let release =
-            release.as_ref().map(|it| ReleasePlan::parse(it, &spec.loads, phases, monitors)).transpose()?;
+        let release = release.as_ref().map(|it| ReleasePlan::parse(it, &spec.loads, phases, monitors)).transpose()?;
         let mut unchecked_queries = 0;
         for monitor in monitors {
             monitor.is_checked |= checks.iter().any(|check| check.metric.source.monitor() == Some(&monitor.name));

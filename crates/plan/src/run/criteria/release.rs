@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{checks::find_named};
-use crate::{run::{PhasePlan, Plan, references::check_unique}, 
+use super::checks::find_named;
+use crate::{
     PlanError,
     monitor::{ImageSource, MonitorPlan, Source},
+    run::{PhasePlan, Plan, references::check_unique},
 };
 use soak_api::{
     spec::{

@@ -106,6 +106,6 @@ pub(super) fn find_ambiguous_minutes(threshold: &Value, metric: &str, unit: Unit
 /// Returns a threshold that has no unit, such as `200` or `2k`.
 fn plain_number(threshold: &Value) -> Option<f64> {
     let text = threshold.as_str().unwrap_or_default();
-    let thousands = || parse_quantity(text).filter(|_| text.ends_with('k'));
+    let thousands = || if text.ends_with('k') { parse_quantity(text) } else { None };
     threshold.as_f64().or_else(|| text.parse().ok()).or_else(thousands)
 }

@@ -63,8 +63,9 @@ impl LoadPlan {
         let TimedLoad { spec, duration } = step.fields(path).map_err(PlanError::unknown_field)?.clone();
         let stages = spec.stages.iter().map(|stage| stage.duration.as_std().as_millis()).sum::<u128>();
         let stages = u64::try_from(stages).ok().filter(|sum| *sum > 0 && !background).map(Duration::from_millis);
-        let percentage = |text: &Option<String>, field: &str| match text.as_deref().filter(|_| !is_template) {
+        let percentage = |text: &Option<String>, field: &str| match text {
             None => Ok(None),
+            Some(_) if is_template => Ok(None),
             Some(text) => match text.strip_suffix('%').and_then(|number| number.parse::<f64>().ok()) {
                 Some(percent) if (0.0..=100.0).contains(&percent) => Ok(Some(percent / 100.0)),
                 _ => Err(PlanError::new(format!("{path}.{field}"), "must be a percentage from 0% to 100%")),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{StepPlan};
+use super::StepPlan;
 use crate::{PlanError, run::Plan};
 use soak_api::{
     Duration,

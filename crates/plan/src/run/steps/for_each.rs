@@ -7,7 +7,10 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::{PlanError, run::{check_step_count, count_parts, steps_with_paths, template::parse_template}};
+use crate::{
+    PlanError,
+    run::{check_step_count, count_parts, steps_with_paths, template::parse_template},
+};
 use soak_api::{
     SoakRunSpec,
     limits::{MAX_TREE, enforced, tree_bytes},
@@ -144,7 +147,10 @@ fn is_name(text: &str) -> bool {
 /// # Errors
 ///
 /// Returns an error if a list is invalid, or if the copies take too much memory.
-pub(in crate::run) fn measure(spec: &SoakRunSpec, parameters: &BTreeMap<String, String>) -> Result<(usize, usize), PlanError> {
+pub(in crate::run) fn measure(
+    spec: &SoakRunSpec,
+    parameters: &BTreeMap<String, String>,
+) -> Result<(usize, usize), PlanError> {
     let (mut count, mut copied_bytes) = (0, 0);
     let lists = limits(spec);
     for (step, path) in steps_with_paths(spec) {

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{InjectionTiming, PhasePlan, StepGroup, step};
-use crate::{PlanError, run::{parse_fraction, references::KnownNames, template::parse_template}};
+use crate::{
+    PlanError,
+    run::{parse_fraction, references::KnownNames, template::parse_template},
+};
 use soak_api::{
     Duration, StepBody,
     spec::{fields::check_injection, soakrun::RunInjection, step::InjectStep},

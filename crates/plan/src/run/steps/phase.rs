@@ -1,7 +1,14 @@
 //! Parsed phases. The setup and the cleanup have one phase each.
 
-use super::{for_each::StepItem, repairs, step::{self, StepPlan}};
-use crate::{run::{CLEANUP, RetryPlan, SETUP, parse_retry, references}, FailureRules, PlanError};
+use super::{
+    for_each::StepItem,
+    repairs,
+    step::{self, StepPlan},
+};
+use crate::{
+    FailureRules, PlanError,
+    run::{CLEANUP, RetryPlan, SETUP, parse_retry, references},
+};
 use soak_api::{
     Duration, Phase, Step,
     checkpoint::{StepState, StepStatus},
@@ -61,7 +68,7 @@ impl PhasePlan {
             |index: &usize| steps[*index].state == StepState::Failed && !self.steps[*index].continue_on_failure;
         let mut failed = (0..steps.len().min(self.steps.len())).filter(has_failed);
         let first = failed.clone().map(|index| &steps[index]).min_by_key(|step| step.failed_at());
-        first.filter(|_| failed.any(ends_phase))
+        if failed.any(ends_phase) { first } else { None }
     }
 
     /// Returns the conditions of the phase and of its steps.
@@ -84,7 +91,10 @@ impl PhasePlan {
     }
 }
 
-pub(in crate::run) fn parse_setup(steps: &[Step], names: &mut references::KnownNames) -> Result<Option<PhasePlan>, PlanError> {
+pub(in crate::run) fn parse_setup(
+    steps: &[Step],
+    names: &mut references::KnownNames,
+) -> Result<Option<PhasePlan>, PlanError> {
     let setup = parse_section(SETUP, steps, "spec.setup", false, names)?;
     names.finish_setup();
     Ok(setup)
@@ -115,7 +125,10 @@ pub(in crate::run) fn parse_section(
     }))
 }
 
-pub(in crate::run) fn parse_phases(phases: &[Phase], names: &mut references::KnownNames) -> Result<Vec<PhasePlan>, PlanError> {
+pub(in crate::run) fn parse_phases(
+    phases: &[Phase],
+    names: &mut references::KnownNames,
+) -> Result<Vec<PhasePlan>, PlanError> {
     names.start_section();
     references::check_unique("spec.phases", phases.iter().map(|phase| phase.name.as_str()))?;
     if let Some(index) = phases.windows(2).position(|pair| pair[0].finally && !pair[1].finally) {

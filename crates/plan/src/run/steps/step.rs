@@ -4,8 +4,19 @@ use std::{borrow::Cow, sync::Arc};
 
 use serde_json::Value;
 
-use super::{StepGroup, for_each::{Item, StepItem}, timeouts::DEFAULT_TIMEOUT};
-use crate::{PlanError, FailureRules, injection::draw, run::{LoadPlan, RetryPlan, parse_retry, references::{KnownNames, check_unique}}};
+use super::{
+    StepGroup,
+    for_each::{Item, StepItem},
+    timeouts::DEFAULT_TIMEOUT,
+};
+use crate::{
+    FailureRules, PlanError,
+    injection::draw,
+    run::{
+        LoadPlan, RetryPlan, parse_retry,
+        references::{KnownNames, check_unique},
+    },
+};
 use soak_api::{
     Duration, ParallelStep, Step, StepBody,
     spec::{
@@ -344,7 +355,8 @@ pub(in crate::run) fn parse_step(
     let parse_load = |step| LoadPlan::parse(&path, step, background, &format!("{field}.load"), names.is_template());
     let load = body.load.as_deref().map(parse_load).transpose()?.map(Arc::new);
     let duration = body.sleep.as_ref().map(|sleep| sleep.duration).or(load.as_ref().and_then(|load| load.duration));
-    if let Some((duration, timeout)) = duration.zip(body.timeout).filter(|_| load.is_none() || !names.is_template())
+    if let Some((duration, timeout)) = duration.zip(body.timeout)
+        && (load.is_none() || !names.is_template())
         && timeout < duration
     {
         let problem = format!("must not be shorter than the duration of the step, which is {duration}");

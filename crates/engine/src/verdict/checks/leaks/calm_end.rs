@@ -48,7 +48,10 @@ fn find_end(
     context: &Context<'_>,
 ) -> Option<DateTime<Utc>> {
     let Source::PodLeaks(fields) = &monitor.source else { return None };
-    let residues = stored.residues.as_deref().filter(|_| monitor.searches_residues())?;
+    if !monitor.searches_residues() {
+        return None;
+    }
+    let residues = stored.residues.as_deref()?;
     let containers = observation.map_or(&[][..], |it| &it.inspections.readings);
     // The last reading of a heap can be a few intervals old, and after a restart of the operator the logs must be read again.
     let margin = monitor.interval.as_chrono() * 3;

@@ -181,7 +181,7 @@ fn worst_moment<'a>(
             chrono::TimeDelta::from_std(std::time::Duration::try_from_secs_f64(worst.seconds).ok()?).ok()?,
         )
     };
-    let own = check.evidence.periods.first().filter(|_| check.evidence.is_partial());
+    let own = if check.evidence.is_partial() { check.evidence.periods.first() } else { None };
     let at = own
         .map(|it| it.from + (it.until - it.from) / 2)
         .or_else(of_load)

@@ -53,7 +53,7 @@ fn load_section(LoadReport { results, .. }: &LoadReport) -> Value {
     let achieved = results.total.figures.rate(results.seconds);
     let is_built_in = !results.generator.is_script();
     // A script decides how many requests an iteration sends.
-    let requested = achieved.filter(|_| is_built_in && results.share > 0.0).map(|rate| rate / results.share);
+    let requested = if is_built_in && results.share > 0.0 { achieved.map(|rate| rate / results.share) } else { None };
     context! {
         name => &results.name,
         generator => results.generator.to_string(),
@@ -185,7 +185,7 @@ fn comparison_row(row: &ComparisonReport) -> Value {
         adjusted => row.adjusted.map(format::p_value),
         counts => format!("{} / {}", row.count_before, row.count_after),
         verdict => comparison::change(row),
-        outlier => value(row.outlier.filter(|_| row.verdict == ChangeVerdict::Unclear)),
+        outlier => value(if row.verdict == ChangeVerdict::Unclear { row.outlier } else { None }),
         tail => comparison::is_tail(row),
         class => class,
     }

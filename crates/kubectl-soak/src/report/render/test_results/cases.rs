@@ -137,7 +137,7 @@ fn section_cases(section: &CycleRecord) -> Vec<TestCase<'_>> {
         let steps = phase.steps.iter().map(|step| TestCase {
             phase: Some(&phase.name),
             name: &step.name,
-            outcome: step.outcome.filter(|_| step.state != StepState::Skipped),
+            outcome: if step.state == StepState::Skipped { None } else { step.outcome },
             reason: &step.reason,
             message: &step.message,
             step: Some(step),

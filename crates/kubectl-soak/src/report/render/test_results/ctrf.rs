@@ -105,7 +105,9 @@ fn render_case(report: &Report, section: Option<&CycleRecord>, case: &TestCase<'
         test["trace"] = json!(findings);
     }
     let Some(step) = case.step else { return test };
-    if let Some(log) = step.log.as_ref().filter(|_| status == "failed" || status == "other") {
+    if let Some(log) = &step.log
+        && (status == "failed" || status == "other")
+    {
         test["stdout"] = json!(log.text.lines().map(without_colors).collect::<Vec<_>>());
     }
     if let Some(started) = step.started_at {

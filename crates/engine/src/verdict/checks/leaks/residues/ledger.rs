@@ -51,8 +51,8 @@ pub(super) fn update(residues: &mut Residues, container: &ContainerReadings, res
             break;
         };
         read(ledger, &all, readings.node_time(fault.from), None);
-        let span = readings.span(resource, fault.from, fault.until);
-        let span = span.filter(|_| fault.is_complete && fault.affects(&inspection.pod));
+        let counts = fault.is_complete && fault.affects(&inspection.pod);
+        let span = if counts { readings.span(resource, fault.from, fault.until) } else { None };
         if span.is_some() {
             settle(ledger, fault);
         }
