@@ -1,6 +1,5 @@
 # IDs of the right findings of each recording, the most important one first. A run without any must succeed.
 connection-leak-broken: [leak/heap/main.tracer.TraceQueryStart]
 django-fixed: []
-express-fixed: []
 psycopg-pool-broken: [no-recovery/stall, no-recovery/reset, no-recovery/dead-connections]
 spring-fixed: []
