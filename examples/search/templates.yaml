@@ -1,4 +1,4 @@
-# Runs that deploy the web service with planted causes. They need its database and its Secret. See docs/examples/search.md.
+# Runs that deploy the web service with planted causes. They need its database and its Secret. See docs/how-to/search.md.
 apiVersion: v1
 kind: List
 items:

@@ -26,7 +26,7 @@ use clients::Clients;
 /// Name of the benchmark.
 pub const NAME: &str = "faults";
 const NAMESPACE: &str = "real-faults";
-const GUIDE: &str = "docs/how-to/slow-down-a-dependency.md";
+const GUIDE: &str = "docs/how-to/inject-faults.md";
 /// Change of a latency that counts as none, in milliseconds.
 const NOISE: f64 = 1.0;
 /// Clock ticks of the kernel per second.
@@ -222,11 +222,12 @@ impl Bench {
         Ok(false)
     }
 
-    /// Executes the first manifest of the guide, and returns its verdict.
+    /// Executes the manifest of the guide that slows down a cache, and returns its verdict.
     fn run_guide(&self) -> Result<String> {
         let guide = workspace::read(GUIDE)?;
         let manifest =
-            guide.split("```").find_map(|block| block.strip_prefix("yaml\n")).context("the guide has no manifest")?;
+            guide.split("```").filter_map(|block| block.strip_prefix("yaml\n")).find(|it| it.contains("slow-cache"));
+        let manifest = manifest.context("the guide has no manifest")?;
         ensure!(manifest.lines().count() <= 25, "the manifest of the guide must have at most 25 lines");
         self.apply_with_role(&manifest.replace("namespace: shop", &format!("namespace: {NAMESPACE}")))?;
         let status = example::follow(&self.kubectl, NAMESPACE, "slow-cache", example::LIMIT)?;
