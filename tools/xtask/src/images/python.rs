@@ -24,12 +24,13 @@ for source in sysconfig.get_path("stdlib"), pip:
     shutil.copytree(source, root + source, ignore=shutil.ignore_patterns("__pycache__", "config-*", "test", "lib2to3"))
 compileall.compile_dir(root, ddir="/", quiet=2, invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
 "#;
-/// Installs the packages of a lock file below a directory that has the standard library.
+/// Installs the packages of a lock file below a directory that has the standard library. The file is complete, and Debian's
+/// pip would ignore the version of a package that another one requires with an extra.
 const INSTALL_PACKAGES: &str = r#"
 import compileall, py_compile, shutil, subprocess, sys
 _, root, lock_file = sys.argv
 packages = root + "/usr/lib/python3/dist-packages"
-subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", packages, "--requirement", lock_file], check=True)
+subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--no-deps", "--target", packages, "--requirement", lock_file], check=True)
 shutil.move(packages + "/bin", root + "/usr/bin")
 compileall.compile_dir(packages, ddir="/usr/lib/python3/dist-packages", quiet=2, invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
 "#;
@@ -39,7 +40,11 @@ pub fn add(spec: ImageSpec, lock_file: &Path) -> Result<ImageSpec> {
     tools::install(&[(PIP, "python3-pip")])?;
     let root = cached(lock_file, "wheels", |root| {
         let (wheels, lock_file) = (format!("--dest={}/wheels", root.display()), lock_file.to_string_lossy());
-        workspace::run(PYTHON, &["-m", "pip", "download", "--quiet", &wheels, "--requirement", &lock_file], &[])
+        workspace::run(
+            PYTHON,
+            &["-m", "pip", "download", "--quiet", "--no-deps", &wheels, "--requirement", &lock_file],
+            &[],
+        )
     })?;
     let mut programs = image::files(&root)?;
     programs.retain(|path| path.extension().is_some_and(|extension| extension == "so"));
