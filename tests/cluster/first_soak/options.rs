@@ -88,10 +88,12 @@ async fn description_of_kubernetes_gives_valid_run() {
     let arguments = ["init", "deployment/api", "--openapi", file.to_str().unwrap(), "--token-from=database/PASSWORD"];
     let (manifests, hints) = soak(&namespace, &arguments);
     assert!(hints.contains("because a load has at most 32 requests") && hints.contains("because --methods"), "{hints}");
-    assert!(manifests.contains("#   GET /version/") && !manifests.contains(super::PASSWORD));
+    assert!(manifests.contains("#   GET /api/v1/namespaces\n") && !manifests.contains(super::PASSWORD));
     let objects = apply_all(&namespace, &manifests).await;
     let requests: &Vec<Value> = objects.last().unwrap()["spec"]["loads"][0]["http"]["requests"].as_array().unwrap();
     assert_eq!(requests.len(), 32);
-    assert!(requests.iter().any(|request| request["url"] == "http://api:80/api/v1/namespaces"), "{requests:?}");
+    for url in ["http://api:80/api/v1/", "http://api:80/apis/storage.k8s.io/v1/", "http://api:80/version/"] {
+        assert!(requests.iter().any(|request| request["url"] == url), "{requests:?}");
+    }
     namespace.delete().await;
 }
