@@ -33,9 +33,10 @@ fn resources(path: &Path) -> Vec<Value> {
     } else {
         vec![&text]
     };
-    let documents = blocks.iter().flat_map(|block| serde_yaml_ng::Deserializer::from_str(block));
-    // Fragments and manifests of other tools need not be valid YAML.
-    let objects = documents.filter_map(|document| Value::deserialize(document).ok());
+    // Fragments and manifests of other tools need not be valid YAML. After an error, the parser repeats it forever.
+    let objects = blocks.iter().flat_map(|block| {
+        serde_yaml_ng::Deserializer::from_str(block).map_while(|document| Value::deserialize(document).ok())
+    });
     objects.filter(|object| object["apiVersion"] == "soak.dev/v1alpha1").collect()
 }
 
