@@ -12,7 +12,7 @@ use std::{
 };
 
 use rustix::{
-    io::{Errno, FdFlags},
+    io::Errno,
     net::{AddressFamily, SocketType},
 };
 use tokio::net::TcpStream;
@@ -69,16 +69,28 @@ impl Ports {
 /// Starts to connect, and returns the socket with its local port.
 fn start(address: &SocketAddr) -> io::Result<(std::net::TcpStream, u16)> {
     let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let stream = std::net::TcpStream::from(rustix::net::socket(family, SocketType::STREAM, None)?);
-    // On macOS, a new socket takes no flags.
-    rustix::io::fcntl_setfd(&stream, FdFlags::CLOEXEC)?;
-    stream.set_nonblocking(true)?;
+    let stream = open(family)?;
     match rustix::net::connect(&stream, address) {
         Ok(()) | Err(Errno::INPROGRESS) => {}
         Err(error) => return Err(error.into()),
     }
     let port = stream.local_addr()?.port();
     Ok((stream, port))
+}
+
+#[cfg(target_os = "linux")]
+fn open(family: AddressFamily) -> io::Result<std::net::TcpStream> {
+    let flags = rustix::net::SocketFlags::CLOEXEC | rustix::net::SocketFlags::NONBLOCK;
+    Ok(rustix::net::socket_with(family, SocketType::STREAM, flags, None)?.into())
+}
+
+/// On macOS, a new socket takes no flags, which costs two more system calls.
+#[cfg(not(target_os = "linux"))]
+fn open(family: AddressFamily) -> io::Result<std::net::TcpStream> {
+    let stream = std::net::TcpStream::from(rustix::net::socket(family, SocketType::STREAM, None)?);
+    rustix::io::fcntl_setfd(&stream, rustix::io::FdFlags::CLOEXEC)?;
+    stream.set_nonblocking(true)?;
+    Ok(stream)
 }
 
 /// Attempt to connect. A timeout drops it.
