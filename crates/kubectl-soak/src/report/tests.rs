@@ -17,8 +17,9 @@ use super::{
     series,
 };
 use soak_api::{
-    checkpoint::{Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
-    records::{MonitorRecord, RecordText, RunRef},
+    Reason,
+    checkpoint::{Failure, Outcome, OutputValue, PreviousAttempt, RunPhase, StepState},
+    records::{MonitorRecord, RecordText, RunRef, StepRecord},
 };
 use soak_store::{RecordPart, StoredRecord};
 
@@ -335,6 +336,23 @@ fn fault_that_was_never_injected_is_reported() {
     records.cycles.remove(0);
     let warnings: Vec<String> = verdict::missing_faults(&create_report(&records, None)).collect();
     assert!(warnings[0].contains("in the cycles that still have a record"), "{warnings:?}");
+}
+
+#[test]
+fn faults_that_aborted_run_has_not_reached_share_one_warning() {
+    let mut records = run("tonight", SampleOptions { cycles: 1, ..SampleOptions::default() });
+    let cycle = &mut records.cycles[0];
+    cycle.failure = Some(Failure { reason: Reason::Aborted, ..Failure::default() });
+    let steps = &mut cycle.phases.iter_mut().find(|phase| phase.name == "switch").unwrap().steps;
+    let fault = steps.iter_mut().find(|step| step.kind.as_deref() == Some("inject")).unwrap();
+    (fault.state, fault.outcome, fault.reason) = (StepState::Skipped, None, Reason::Stopped);
+    fault.outputs.clear();
+    let later = StepRecord { name: "reset".into(), reason: Reason::default(), message: String::new(), ..fault.clone() };
+    steps.push(later);
+    let warnings: Vec<String> = verdict::missing_faults(&create_report(&records, None)).collect();
+    let expected =
+        "Warning: the faults switch/pause-primary, switch/reset were never injected, so the run has not tested them.";
+    assert_eq!(warnings, [expected]);
 }
 
 #[test]

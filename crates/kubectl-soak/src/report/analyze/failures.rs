@@ -242,10 +242,13 @@ pub(crate) fn find_missing_faults(run: &RunRecords) -> Vec<MissingFault> {
                 let fault = faults.entry((&phase.name, &step.name)).or_insert_with(new);
                 let parts = [step.reason.as_str(), &step.message];
                 let cause = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
+                let was_aborted = step.reason == Reason::Stopped
+                    && record.failure.as_ref().is_some_and(|failure| failure.reason == Reason::Aborted);
                 if is_injection(record, step) {
                     *fault = None;
                 } else if let Some(fault) = fault.as_mut()
                     && !cause.is_empty()
+                    && !was_aborted
                 {
                     fault.cause = cause;
                 }

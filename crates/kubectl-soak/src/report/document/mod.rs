@@ -311,7 +311,7 @@ pub struct MissingFault {
     pub phase: String,
     /// Name of the injection or of the `inject` step.
     pub step: String,
-    /// Reason and message of the last attempt. Empty if the fault was never due.
+    /// Reason and message of the last attempt. Empty if the fault was never due, or the run was stopped first.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cause: String,
 }

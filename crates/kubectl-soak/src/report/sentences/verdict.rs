@@ -1,5 +1,7 @@
 //! Words for the verdict of a run, and for what it has left out.
 
+use std::collections::BTreeMap;
+
 use super::format::percent;
 use crate::report::document::{MissingFault, Report};
 use soak_api::{
@@ -55,16 +57,21 @@ pub fn success_summary(report: &Report) -> String {
     }
 }
 
-/// Returns a warning for each fault that was never injected.
+/// Returns a warning about the faults that were never injected, for each cause.
 pub fn missing_faults(report: &Report) -> impl Iterator<Item = String> + '_ {
     let is_complete = usize::try_from(report.cycles.completed).is_ok_and(|completed| completed <= report.stored);
-    let problem = if is_complete {
-        "was never injected, so the run has not tested it"
-    } else {
-        "was not injected in the cycles that still have a record"
-    };
-    report.missing_faults.iter().map(move |MissingFault { phase, step, cause }| {
+    let mut by_cause: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for MissingFault { phase, step, cause } in &report.missing_faults {
+        by_cause.entry(cause).or_default().push(format!("{phase}/{step}"));
+    }
+    by_cause.into_iter().map(move |(cause, names)| {
+        let (faults, were, them) = if names.len() == 1 { ("fault", "was", "it") } else { ("faults", "were", "them") };
+        let problem = if is_complete {
+            format!("never injected, so the run has not tested {them}")
+        } else {
+            "not injected in the cycles that still have a record".to_owned()
+        };
         let cause = if cause.is_empty() { ".".to_owned() } else { format!(": {cause}") };
-        format!("Warning: the fault {phase}/{step} {problem}{cause}")
+        format!("Warning: the {faults} {} {were} {problem}{cause}", names.join(", "))
     })
 }
