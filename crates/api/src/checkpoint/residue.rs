@@ -139,6 +139,9 @@ pub struct Residue {
     pub left: f64,
     /// Sum of the decreases that count as a release of the latest rise.
     pub released: f64,
+    /// Number of consecutive rises before the latest one that the level has confirmed.
+    #[serde(skip_serializing_if = "super::is_zero")]
+    pub confirmed: u32,
     /// Whether another fault has cleared one of the rises.
     pub was_cleared: bool,
     /// Whether it was proven before a fault broke the connections, so that later changes don't count.

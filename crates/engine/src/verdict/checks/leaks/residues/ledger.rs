@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::TimeDelta;
 
-use super::{super::judge::smallest_leak, Situation, judge::REPETITIONS, releases};
+use super::{super::judge::smallest_leak, Situation, calm_time, judge::REPETITIONS, releases};
 use soak_api::{
     checkpoint::{CalmChange, EndedFault, Ledger, Reading, Residue, Residues, Resource, Rise, RisenSite, Runtime},
     unit::Unit,
@@ -54,7 +54,7 @@ pub(super) fn update(residues: &mut Residues, container: &ContainerReadings, res
         let counts = fault.is_complete && fault.affects(&inspection.pod);
         let span = if counts { readings.span(resource, fault.from, fault.until) } else { None };
         if span.is_some() {
-            settle(ledger, fault);
+            close_rises(ledger, fault, calm_time(run.monitor));
         }
         read(ledger, &all, after.at, Some(fault));
         if let Some(span) = span {
@@ -129,15 +129,15 @@ pub(super) fn seconds_between(from: i64, until: i64) -> f64 {
     TimeDelta::milliseconds(until - from).as_seconds_f64()
 }
 
-/// Reduces the latest rises of a fault to the part that is still there when the fault occurs again.
-fn settle(ledger: &mut Ledger, fault: &EndedFault) {
-    ledger.residues.retain(|residue| residue.step != fault.step || releases::kept(residue) >= residue.floor);
+/// Closes the latest rises of a fault that occurs again, and drops the residues of which too little is left.
+fn close_rises(ledger: &mut Ledger, fault: &EndedFault, calm_time: TimeDelta) {
+    let is_warm = ledger.measurements.get(&fault.step).is_some_and(|count| *count >= 2);
+    let old_enough = ledger.read_until - calm_time.num_milliseconds();
     for residue in ledger.residues.iter_mut().filter(|residue| residue.step == fault.step) {
-        let kept = releases::kept(residue);
-        if let Some(rise) = residue.rises.last_mut() {
-            rise.amount = kept;
-        }
+        let is_old = residue.rises.last().is_some_and(|rise| rise.until <= old_enough);
+        releases::close_rise(residue, is_warm && is_old);
     }
+    ledger.residues.retain(|residue| residue.step != fault.step || releases::latest_rise(residue) >= residue.floor);
 }
 
 /// Smallest rises that count.

@@ -2,20 +2,48 @@
 //!
 //! A total doesn't show whose rise a decrease ends. So a rise counts as kept only if the total has stayed higher, and no decrease of its
 //! size has occurred. With the first condition alone, a pool that fills could stand in for a rise that a timeout has released.
+//! No pool does that twice by the same amount, so the level alone decides once it has confirmed two rises.
+
+use std::ops::RangeInclusive;
 
 use super::ledger::seconds_between;
 use soak_api::checkpoint::{EndedFault, Residue};
 
 /// Multiple of the smallest residue that few pools reach without a burst.
 const POOL_FACTOR: f64 = 5.0;
+/// Multiple of the smallest residue from which the level can confirm a rise. Smaller gains can be the last ones of pools.
+const CONFIRMED_FACTOR: f64 = 4.0;
+/// Gains of the level from one occurrence of a fault to the next that confirm its rise, as multiples of that.
+const CONFIRMING: RangeInclusive<f64> = 0.8..=1.25;
 
 /// Returns the part of the latest rise that the container still has.
 pub(super) fn kept(residue: &Residue) -> f64 {
-    residue.left.min(unreleased(residue))
+    if residue.confirmed < 2 {
+        return residue.left.min(unreleased(residue));
+    }
+    // Other faults release what they had borrowed at the time of this rise, so the level may fall back by one rise.
+    latest_rise(residue) + residue.left.min(0.0)
+}
+
+/// Reduces the latest rise to the part that is still there when its fault occurs again. `can_confirm` is false during the warm-up, and if
+/// a timeout has had no time to release it.
+pub(super) fn close_rise(residue: &mut Residue, can_confirm: bool) {
+    let rise = latest_rise(residue);
+    let is_clear = residue.kept_since.is_some() && rise >= CONFIRMED_FACTOR * residue.floor;
+    let is_confirmed = can_confirm && is_clear && CONFIRMING.contains(&(residue.left / rise));
+    residue.confirmed = if is_confirmed { residue.confirmed.saturating_add(1) } else { 0 };
+    let amount = if is_confirmed { residue.left.min(rise) } else { kept(residue) };
+    if let Some(rise) = residue.rises.last_mut() {
+        rise.amount = amount;
+    }
+}
+
+pub(super) fn latest_rise(residue: &Residue) -> f64 {
+    residue.rises.last().map_or(0.0, |rise| rise.amount)
 }
 
 fn unreleased(residue: &Residue) -> f64 {
-    residue.rises.last().map_or(0.0, |rise| rise.amount) - residue.released
+    latest_rise(residue) - residue.released
 }
 
 /// Applies a change to the residues that count the same thing. It has happened during a fault, or else in the calm time, after the
@@ -27,7 +55,7 @@ pub(super) fn apply(residues: &mut [&mut Residue], change: f64, fault: Option<&E
     }
     let mut decrease = -change;
     let mut open: Vec<&mut Residue> =
-        residues.iter_mut().map(|it| &mut **it).filter(|it| it.kept_since.is_some()).collect();
+        residues.iter_mut().map(|it| &mut **it).filter(|it| it.kept_since.is_some() && it.confirmed < 2).collect();
     // A fault that breaks connections empties the pools, and each burst fills them again.
     let is_pool = |it: &Residue| it.is_burst && is_broken_by(it) && -change >= unreleased(it) / 2.0;
     for residue in open.extract_if(.., |it| is_pool(it)) {

@@ -276,6 +276,22 @@ fn small_residue_is_found_next_to_pool_that_resets_empty() {
 }
 
 #[test]
+fn level_confirms_residue_next_to_fault_that_borrows_as_much() {
+    // The timeout of the borrowed sockets ends after the last abort.
+    let borrowing = Program::new(4).borrows(&Resource::Sockets, BURST, 100.0, 80);
+    expect(&borrowing.soak(1).judge(&searching()), Outcome::Succeeded, &["7 faults leave nothing behind"]);
+    let leaking = borrowing.keeps(&Resource::Sockets, ABORT, |_| 100.0);
+    expect(&leaking.soak(1).judge(&searching()), Outcome::Failed, &["100 sockets"]);
+}
+
+#[test]
+fn confirmed_rises_that_calm_time_releases_succeed() {
+    let mut program = Program::new(4).keeps(&Resource::Sockets, ABORT, |_| 100.0);
+    program.steps.push((Resource::Sockets, start_of(0, 4) + 60, -400.0));
+    expect(&program.soak(1).judge(&searching()), Outcome::Succeeded, &["7 faults leave nothing behind"]);
+}
+
+#[test]
 fn residue_that_is_always_cleared_at_once_is_only_named() {
     let program = Program::new(4).borrows(&Resource::Sockets, STALL, 60.0, FAULT);
     expect(&program.soak(1).judge(&searching()), Outcome::Succeeded, &["a stall of db:5432 leaves 60", "cleared it"]);
@@ -348,7 +364,7 @@ fn at_most_two_percent_of_healthy_soaks_do_not_succeed() {
 }
 
 #[test]
-fn residue_among_pools_and_timeouts_fails_four_of_five_soaks() {
+fn residue_among_pools_and_timeouts_fails_nine_of_ten_soaks() {
     let (world, runs) = (searching(), u64::from(crate::tests::sample(50).cases).min(1_000));
     let is_found = |seed: &u64| {
         let mut rng = Rng::with_seed(*seed);
@@ -358,7 +374,7 @@ fn residue_among_pools_and_timeouts_fails_four_of_five_soaks() {
     };
     let found = (0..runs).filter(is_found).count() as u64;
     println!("{found} of {runs} soaks with a residue failed");
-    assert!(5 * found >= 4 * runs, "{found}");
+    assert!(10 * found >= 9 * runs, "{found}");
 }
 
 #[test]
