@@ -15,15 +15,15 @@ use super::{
     batch::{self, Batch, Case},
     generated_soak::Outcome,
 };
-use crate::{cluster::Running, kubectl::Kubectl};
+use crate::{cluster::Running, kubectl::Kubectl, tools};
 use pair::{Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
 /// Smallest duration with all faults.
 const DURATION: &str = "8m";
-/// Pairs that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
-const ALONE: [&str; 2] = ["coredis-spin", "spring-security-cancel"];
+/// Variants that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
+const ALONE: [&str; 2] = ["coredis-spin-broken", "spring-security-cancel-broken"];
 
 /// One variant of a pair.
 #[derive(Clone, Copy)]
@@ -45,7 +45,7 @@ pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Re
     soaks.sort_by_key(|soak| names.iter().position(|name| soak.has_name(name)));
     let batch = Batch::new(NAME, cluster, settings)?;
     let open = soaks.iter().copied().filter(|soak| !batch.is_done(soak));
-    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| ALONE.contains(&it.pair.name.as_str()));
+    let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| ALONE.contains(&it.name().as_str()));
     batch.soak_all(&others)?;
     alone.chunks(1).try_for_each(|soak| batch.soak_all(soak))?;
     Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
@@ -59,8 +59,10 @@ pub fn deploy(cluster: &Running, name: &str) -> Result<()> {
     let known = || all.iter().map(Case::name).collect::<Vec<_>>().join(", ");
     let soak = all.iter().find(|soak| soak.name() == name);
     let soak = soak.with_context(|| format!("variant {name} does not exist; must be one of {}", known()))?;
+    // The cluster is usually that of the demo, whose programs are installed already.
+    tools::prefer_packaged_node();
     soak.prepare(cluster)?;
-    let kubectl = Kubectl::new(&cluster.kubectl, &cluster.kubeconfig);
+    let kubectl = Kubectl::new(&tools::path("kubectl")?, &cluster.kubeconfig);
     kubectl.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}).to_string())?;
     let inside = kubectl.with_namespace(NAMESPACE);
     inside.apply(&soak.manifests()?)?;
