@@ -61,7 +61,6 @@ pub fn replay(recording: &Recording) -> Result<RunState> {
         regular.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
     times.extend(recording.attempts.iter().map(|attempt| attempt.started_at));
     times.extend(recording.attempts.iter().filter_map(|attempt| Some(attempt.end.as_ref()?.at)));
-    times.extend(recording.workers.values().flatten().map(|(at, _)| *at));
     for now in times {
         replay.advance(now)?;
         if let Some(status) = replay.run.status.take_if(|status| status.phase.is_final()) {
