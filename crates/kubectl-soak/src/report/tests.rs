@@ -340,8 +340,9 @@ fn fault_that_was_never_injected_is_reported() {
 
 #[test]
 fn faults_that_aborted_run_has_not_reached_share_one_warning() {
-    let mut records = run("tonight", SampleOptions { cycles: 1, ..SampleOptions::default() });
-    let cycle = &mut records.cycles[0];
+    let mut records = run("tonight", SampleOptions { cycles: 3, ..SampleOptions::default() });
+    // Each third cycle has the fault.
+    let cycle = &mut records.cycles[2];
     cycle.failure = Some(Failure { reason: Reason::Aborted, ..Failure::default() });
     let steps = &mut cycle.phases.iter_mut().find(|phase| phase.name == "switch").unwrap().steps;
     let fault = steps.iter_mut().find(|step| step.kind.as_deref() == Some("inject")).unwrap();
