@@ -127,6 +127,8 @@ pub struct Residue {
     pub class: Option<String>,
     /// Whether the fault is a burst of requests.
     pub is_burst: bool,
+    /// For a count after adaptive bursts: their number of clients minus the rises after the first one. A pool can grow by that much.
+    pub pool_room: Option<f64>,
     /// Start of the first occurrence.
     pub since: DateTime<Utc>,
     /// Number of occurrences.

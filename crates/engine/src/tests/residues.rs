@@ -22,6 +22,9 @@ struct Shop {
     /// Times at which the fault `abort` has taken 300 sockets, and the time for which the pod keeps them.
     aborts: Vec<DateTime<Utc>>,
     keeps_for: TimeDelta,
+    /// Number of sockets that each further `burst` leaves, and their sum so far.
+    burst_rises: std::vec::IntoIter<f64>,
+    after_bursts: f64,
     /// Whether the load fails from the fault `stall` until the pod is replaced.
     hangs: bool,
     /// Whether a stall closes the sockets that the aborts have left.
@@ -89,6 +92,8 @@ impl Shop {
             track,
             aborts,
             keeps_for,
+            burst_rises: Vec::new().into_iter(),
+            after_bursts: 0.0,
             hangs,
             is_cleared_by_stall: false,
             has_peers: true,
@@ -101,7 +106,7 @@ impl Shop {
         let now = self.world.now;
         if now.timestamp() % 5 == 0 {
             let kept = self.aborts.iter().filter(|at| now < **at + self.keeps_for);
-            let (at, total) = (now.timestamp_millis(), kept.fold(20.0, |sum, _| sum + 300.0));
+            let (at, total) = (now.timestamp_millis(), kept.fold(20.0 + self.after_bursts, |sum, _| sum + 300.0));
             self.readings.add(Reading { resource: Resource::Sockets, at, total, changes: Vec::new() });
             self.track.record(at, total);
         }
@@ -142,6 +147,7 @@ impl Shop {
             self.starts.push(now);
             match key.step.as_str() {
                 "abort" => self.aborts.push(now),
+                "burst" => self.after_bursts += self.burst_rises.next().unwrap_or(0.0),
                 "stall" if self.is_cleared_by_stall => self.aborts.clear(),
                 "stall" if self.hangs => self.world.downtime = Some(now..now + DAY),
                 _ => self.world.downtime = self.world.downtime.take().map(|time| time.start..time.end.min(now)),
@@ -149,6 +155,9 @@ impl Shop {
         }
         let since = self.starts[self.starts.len() - 1];
         let mut outputs = json!({"injectedAt": since, "activeSeconds": 3, "unreadyTargets": 0});
+        if key.step == "burst" {
+            outputs["clients"] = 100.into();
+        }
         if self.has_peers {
             outputs["peers"] = "db:5432".into();
         }
@@ -272,6 +281,26 @@ fn sockets_of_repeated_fault_that_timeout_releases_succeed() {
     for seconds in [30, 90, 120] {
         let status = Shop::adaptive(TimeDelta::seconds(seconds), 1).run(|_| ());
         assert_eq!(status.phase, RunPhase::Succeeded, "{seconds}: {}", status.message);
+    }
+}
+
+#[test]
+fn burst_is_repeated_until_pool_is_full_or_has_more_than_its_clients_need() {
+    let cases = [
+        (vec![30.0, 11.0, 16.0, 13.0, 12.0, 4.0], 6, RunPhase::Succeeded),
+        (vec![25.0; 4], 5, RunPhase::Succeeded),
+        (vec![10.0; 20], 12, RunPhase::Failed),
+        (vec![25.0; 20], 6, RunPhase::Failed),
+        (vec![100.0; 20], 4, RunPhase::Failed),
+    ];
+    for (rises, bursts, phase) in cases {
+        let mut shop = Shop { burst_rises: rises.clone().into_iter(), ..Shop::adaptive(DAY, 1) };
+        let mut phases = serde_json::to_value(&shop.world.run.spec.phases).unwrap();
+        phases[1]["steps"] = json!([fault("burst", json!({"clients": {"behavior": "Burst", "load": "shop"}}))]);
+        shop.world.edit(json!({"phases": phases}));
+        let status = shop.run(|_| ());
+        let result = (shop.faults().matches("burst").count(), status.phase);
+        assert_eq!(result, (bursts, phase), "{rises:?}: {}", status.message);
     }
 }
 

@@ -17,6 +17,8 @@ use soak_plan::{
 
 /// A residue needs three rises. The fourth occurrence makes up for a first one in which pools fill.
 const MAX_OCCURRENCES: i64 = 4;
+/// With that many bursts of 100 clients, the smallest residue exceeds any pool.
+const MAX_BURSTS: i64 = 12;
 
 /// Changes to the order of the steps of a phase. The numbers are positions in the phase.
 #[derive(Default)]
@@ -46,7 +48,7 @@ impl Changes {
                 && latest == Some(index)
                 && step.state == StepState::Succeeded
                 && !status.tested_faults.contains_key(&name)
-                && step.earlier_faults() + 1 < MAX_OCCURRENCES
+                && step.earlier_faults() + 1 < max_occurrences(&name, status)
                 && !has_restart(step, status)
                 && residues::has_left_something(step_plan, &name, step, status, context)
             {
@@ -55,6 +57,10 @@ impl Changes {
         }
         changes
     }
+}
+
+fn max_occurrences(name: &str, status: &RunState) -> i64 {
+    if residues::may_fill_pool(name, status) { MAX_BURSTS } else { MAX_OCCURRENCES }
 }
 
 /// Notes the faults of a finished cycle that later cycles skip.

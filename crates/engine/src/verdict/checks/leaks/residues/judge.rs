@@ -58,6 +58,16 @@ pub(super) fn has_risen(ledger: &Ledger, step: &str, inspection: &Inspection) ->
     })
 }
 
+/// Returns whether a fault has left enough rises in a row for a finding, but no more than a pool can keep.
+pub(super) fn may_fill_pool(ledger: &Ledger, step: &str) -> bool {
+    ledger.residues.iter().any(|residue| residue.step == step && residue.times >= REPETITIONS && fits_pool(residue))
+}
+
+/// A pool can keep a thread or a connection for each client of a burst, and some grow only by a few with each burst.
+fn fits_pool(residue: &Residue) -> bool {
+    residue.pool_room.is_some_and(|room| room >= 0.0)
+}
+
 /// Makes the proven residues final.
 pub(in super::super) fn settle_proven(residues: &mut Residues, monitor: &PodLeaksMonitor) {
     for ledger in &mut residues.ledgers {
@@ -188,7 +198,7 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
     let can_be_pool = residue.was_cleared && last.clients.is_none();
     let has_stayed = residue.kept_seconds >= calm_time(monitor).as_seconds_f64() && !can_be_pool;
     let is_cache = caches::explain(residue, amount);
-    let is_judged = ledger.resource != Resource::Memory && !is_cache;
+    let is_judged = ledger.resource != Resource::Memory && !is_cache && !fits_pool(residue);
     let mut evidence = ResidueEvidence {
         step: residue.step.clone(),
         pod: ledger.pod.clone(),
@@ -208,6 +218,8 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
         ", but allocators keep such memory for later, so it is not judged"
     } else if is_cache {
         ", but this cache has a limit, so it is not judged"
+    } else if fits_pool(residue) {
+        ", but a pool can keep one for each client, so it is not judged"
     } else if !evidence.is_proven && residue.was_cleared {
         ", but a later fault cleared it; to judge it, leave that fault out"
     } else if !evidence.is_proven {

@@ -183,9 +183,16 @@ fn add_rises(ledger: &mut Ledger, fault: &EndedFault, span: &Span<'_>, floors: &
     classes.sort_by(|one, other| is_followed(other.0).cmp(&is_followed(one.0)).then(other.1.total_cmp(&one.1)));
     let classes = classes.into_iter().take(MAX_CLASSES).map(|(class, objects)| (Some(class), objects, floors.objects));
     let total = (span.rise() >= floors.total).then_some((None, span.rise(), floors.total));
+    let is_count = ledger.resource.unit() == Unit::Number;
     for (class, amount, floor) in total.into_iter().chain(classes) {
         let known =
             own.iter().position(|residue| residue.class.as_deref() == class).map(|index| own.swap_remove(index));
+        let can_be_pool = fault.is_burst && fault.is_adaptive && class.is_none() && is_count;
+        let pool_room = match &known {
+            Some(known) => known.pool_room.map(|room| room - amount),
+            None if can_be_pool => fault.clients,
+            None => None,
+        };
         let mut residue = known.unwrap_or_else(|| Residue {
             step: fault.step.clone(),
             class: class.map(str::to_owned),
@@ -195,6 +202,7 @@ fn add_rises(ledger: &mut Ledger, fault: &EndedFault, span: &Span<'_>, floors: &
         });
         residue.title.clone_from(&fault.title);
         residue.times = residue.times.saturating_add(1);
+        residue.pool_room = pool_room;
         residue.rises.push(Rise {
             amount,
             from: span.before.at,

@@ -126,6 +126,12 @@ pub(crate) fn has_left_something(
     })
 }
 
+/// Returns whether only more occurrences of a burst can tell what it leaves from a pool that fills. `name` has the form `PHASE/STEP`.
+pub(crate) fn may_fill_pool(name: &str, status: &RunState) -> bool {
+    let residues = status.monitors().iter().filter_map(|monitor| monitor.residues.as_deref());
+    residues.flat_map(|residues| &residues.ledgers).any(|ledger| judge::may_fill_pool(ledger, name))
+}
+
 /// Returns whether a resource was measured before a fault, but not after it.
 fn lacks_reading(ContainerReadings { readings, .. }: &ContainerReadings, fault: &EndedFault) -> bool {
     let earlier = readings.all().filter(|reading| reading.at <= readings.node_time(fault.from));
