@@ -131,7 +131,15 @@ fn add_threads(snapshot: &mut Snapshot<'_>, process: &Process) {
 
 /// Replaces the counter at the end of a name, as in `worker-12`.
 fn without_numbers(name: &str) -> String {
-    if name.contains(['-', ' ', '_', '#']) { text::pattern(name) } else { name.to_owned() }
+    if !name.contains(['-', ' ', '_', '#']) {
+        return name.to_owned();
+    }
+    let pattern = text::pattern(name);
+    if pattern.contains(char::is_alphabetic) {
+        return pattern;
+    }
+    // Each word has a number, as in Jetty's `qtp1234-17`.
+    name.chars().take_while(|letter| letter.is_alphabetic()).chain(pattern.chars()).collect()
 }
 
 fn set_limits(trackers: &mut Trackers, processes: &[Process]) {
@@ -151,4 +159,15 @@ fn set_limits(trackers: &mut Trackers, processes: &[Process]) {
     let tasks = lowest(&[largest.limit("Max processes"), of_cgroup[0], of_cgroup[1]]);
     trackers.get(Resource::Threads).limit = tasks;
     trackers.get(Resource::Processes).limit = tasks;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_loses_its_counters_but_not_all_letters() {
+        let names = ["worker-12", "qtp1234-17", "python3", "12-3"];
+        assert_eq!(names.map(without_numbers), ["worker-#", "qtp#-#", "python3", "#-#"]);
+    }
 }
