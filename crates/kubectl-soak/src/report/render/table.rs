@@ -98,7 +98,7 @@ pub(super) fn fault_table(report: &Report) -> Table {
         (format!("{phase}/{step}"), cells)
     };
     let columns = [
-        "times",
+        "cycles",
         "failed cycles with it",
         "failed cycles without it",
         "median recovery",

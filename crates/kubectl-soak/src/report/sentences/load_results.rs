@@ -32,13 +32,17 @@ pub(crate) fn notes(report: &Report) -> Vec<String> {
         let is_felt = |fault: &&FaultReport| needs_counts && fault.failed_requests > 0;
         found.extend(faults.iter().filter(is_felt).take(3).map(|fault| {
             let seconds = Some(fault.longest_failing_seconds).filter(|seconds| *seconds > 0.0);
+            let FaultReport { injections, injections_with_failures, .. } = fault;
+            // The repetitions in one cycle count as one injection.
+            let share =
+                (*injections > 1).then(|| format!(", in {injections_with_failures} of {injections} injections"));
+            let and = if share.is_some() { " and" } else { "" };
             format!(
-                "The fault {} made {} of the load {name} fail, in {} of {} injections{}.",
+                "The fault {} made {} of the load {name} fail{}{}.",
                 fault.worst.step,
                 format::counted(fault.failed_requests, "request"),
-                fault.injections_with_failures,
-                fault.injections,
-                seconds.map(|it| format!(" and for up to {}", format::duration(it))).unwrap_or_default()
+                share.unwrap_or_default(),
+                seconds.map(|it| format!("{and} for up to {}", format::duration(it))).unwrap_or_default()
             )
         }));
     }
