@@ -29,6 +29,8 @@ use soak_plan::{
 const INTERVAL: TimeDelta = TimeDelta::seconds(2);
 /// Time by which the engine can be behind the recording. It is shorter than that between two readings.
 const TOLERANCE: TimeDelta = TimeDelta::seconds(4);
+/// Longest time between ticks that a worker has printed together.
+const BATCH: TimeDelta = TimeDelta::milliseconds(10);
 /// Maximum number of decisions at one time.
 const MAX_DECISIONS: usize = 32;
 
@@ -61,6 +63,11 @@ pub fn replay(recording: &Recording) -> Result<RunState> {
         regular.take_while(|at| *at <= recording.finished_at + TOLERANCE).collect();
     times.extend(recording.attempts.iter().map(|attempt| attempt.started_at));
     times.extend(recording.attempts.iter().filter_map(|attempt| Some(attempt.end.as_ref()?.at)));
+    // A tick can show a recovery, and the time of that decides for which sample the step waits.
+    for ticks in recording.workers.values() {
+        let batches = ticks.chunk_by(|(one, _), (next, _)| *next - *one < BATCH);
+        times.extend(batches.filter_map(|batch| Some(batch.last()?.0)));
+    }
     for now in times {
         replay.advance(now)?;
         if let Some(status) = replay.run.status.take_if(|status| status.phase.is_final()) {
