@@ -127,7 +127,7 @@ pub struct Residue {
     pub class: Option<String>,
     /// Whether the fault is a burst of requests.
     pub is_burst: bool,
-    /// For a count after adaptive bursts: their number of clients minus the rises after the first one. A pool can grow by that much.
+    /// For a count after adaptive bursts: what a pool can keep for their clients, minus the rises after the first one.
     pub pool_room: Option<f64>,
     /// Start of the first occurrence.
     pub since: DateTime<Utc>,

@@ -152,7 +152,7 @@ pub enum FaultPolicy {
     /// Each fault occurs once in each cycle.
     Fixed,
     /// The first occurrence of a fault is repeated at once while it leaves something that `podLeaks.residues` measures, up to four times in
-    /// all, or twelve for a burst. A fault that has caused a finding, or that has no peers, is skipped from then on. Not for faults in the
+    /// all, or 22 for a burst. A fault that has caused a finding, or that has no peers, is skipped from then on. Not for faults in the
     /// background or in groups.
     Adaptive,
 }

@@ -287,11 +287,11 @@ fn sockets_of_repeated_fault_that_timeout_releases_succeed() {
 #[test]
 fn burst_is_repeated_until_pool_is_full_or_has_more_than_its_clients_need() {
     let cases = [
-        (vec![30.0, 11.0, 16.0, 13.0, 12.0, 4.0], 6, RunPhase::Succeeded),
+        (vec![43.0, 13.0, 11.0, 17.0, 11.0, 11.0, 12.0, 15.0, 12.0, 12.0, 13.0, 3.0], 12, RunPhase::Succeeded),
         (vec![25.0; 4], 5, RunPhase::Succeeded),
-        (vec![10.0; 20], 12, RunPhase::Failed),
-        (vec![25.0; 20], 6, RunPhase::Failed),
-        (vec![100.0; 20], 4, RunPhase::Failed),
+        (vec![10.0; 30], 22, RunPhase::Failed),
+        (vec![25.0; 30], 10, RunPhase::Failed),
+        (vec![100.0; 30], 4, RunPhase::Failed),
     ];
     for (rises, bursts, phase) in cases {
         let mut shop = Shop { burst_rises: rises.clone().into_iter(), ..Shop::adaptive(DAY, 1) };

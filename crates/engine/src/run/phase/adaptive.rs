@@ -17,8 +17,8 @@ use soak_plan::{
 
 /// A residue needs three rises. The fourth occurrence makes up for a first one in which pools fill.
 const MAX_OCCURRENCES: i64 = 4;
-/// With that many bursts of 100 clients, the smallest residue exceeds any pool.
-const MAX_BURSTS: i64 = 12;
+/// With that many bursts of 100 clients, the smallest residue exceeds a pool.
+const MAX_BURSTS: i64 = 22;
 
 /// Changes to the order of the steps of a phase. The numbers are positions in the phase.
 #[derive(Default)]

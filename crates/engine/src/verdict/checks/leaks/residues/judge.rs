@@ -63,7 +63,7 @@ pub(super) fn may_fill_pool(ledger: &Ledger, step: &str) -> bool {
     ledger.residues.iter().any(|residue| residue.step == step && residue.times >= REPETITIONS && fits_pool(residue))
 }
 
-/// A pool can keep a thread or a connection for each client of a burst, and some grow only by a few with each burst.
+/// A pool can keep threads or connections for each client of a burst, and some grow only by a few with each burst.
 fn fits_pool(residue: &Residue) -> bool {
     residue.pool_room.is_some_and(|room| room >= 0.0)
 }
@@ -219,7 +219,7 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
     } else if is_cache {
         ", but this cache has a limit, so it is not judged"
     } else if fits_pool(residue) {
-        ", but a pool can keep one for each client, so it is not judged"
+        ", but a pool can keep two for each client, so it is not judged"
     } else if !evidence.is_proven && residue.was_cleared {
         ", but a later fault cleared it; to judge it, leave that fault out"
     } else if !evidence.is_proven {

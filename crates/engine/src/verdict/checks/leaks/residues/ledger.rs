@@ -18,6 +18,8 @@ const MIN_HEAP: f64 = 256.0 * 1_024.0;
 const MIN_MEMORY: f64 = 2.0 * 1_048_576.0;
 /// Multiple of the lower quartile of the changes between two readings that a residue must reach. For normal noise, that is 2.6 sigma.
 const NOISE_FACTOR: f64 = 8.0;
+/// Size of a pool for each client of a burst. Bursts of 100 clients fill Jetty's pool of 200 threads.
+const POOL_PER_CLIENT: f64 = 2.0;
 /// Maximum number of classes whose objects are followed for one fault.
 const MAX_CLASSES: usize = 6;
 /// Number of sites that a residue keeps, among all sites and again among those of the program.
@@ -190,7 +192,7 @@ fn add_rises(ledger: &mut Ledger, fault: &EndedFault, span: &Span<'_>, floors: &
         let can_be_pool = fault.is_burst && fault.is_adaptive && class.is_none() && is_count;
         let pool_room = match &known {
             Some(known) => known.pool_room.map(|room| room - amount),
-            None if can_be_pool => fault.clients,
+            None if can_be_pool => fault.clients.map(|clients| POOL_PER_CLIENT * clients),
             None => None,
         };
         let mut residue = known.unwrap_or_else(|| Residue {
