@@ -18,7 +18,7 @@ pub struct LoadHealth {
     pub seconds: BTreeMap<i64, LoadSecond>,
     /// Time since which the load is healthy. Unset while it isn't.
     pub healthy_since: Option<i64>,
-    /// End of the latest time in which the load was not healthy.
+    /// End of the latest time in which the load was not healthy, or had a failure although it normally has none.
     pub unhealthy_at: Option<i64>,
     /// End of the latest time that was judged.
     pub judged_until: i64,

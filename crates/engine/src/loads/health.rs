@@ -30,6 +30,10 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64,
     if !health.is_disturbed {
         health.normal.merge(&tally.coarse());
     }
+    // A good client loses one request for each dead connection, which is too little for a symptom.
+    if tally.failures > 0 && health.normal.failures == 0 {
+        health.unhealthy_at = health.unhealthy_at.max(Some(tick.until));
+    }
     let second = health.seconds.entry(tick.until.div_euclid(1_000)).or_default();
     second.ended.merge(&Tally { causes: tally.causes.clone(), ..tally.coarse() });
     second.due = second.due.saturating_add(due);
@@ -84,8 +88,8 @@ mod tests {
 
     const CALM: Second = Second(100, 10, 0, 0);
 
-    /// Returns the symptom after 20 normal seconds and 5 others.
-    fn symptom(normal: Second, later: Second) -> Option<Symptom> {
+    /// Returns the health after 20 normal seconds and 5 others.
+    fn health_after(normal: Second, later: Second) -> LoadHealth {
         let mut health = LoadHealth::default();
         for number in 0..25 {
             let Second(succeeded, milliseconds, failed, hanging) = if number < 20 { normal } else { later };
@@ -96,6 +100,11 @@ mod tests {
             let tick = Tick { from: 1_000 * number, until: 1_000 * (number + 1), ..Tick::default() };
             add(&mut health, &tick, &tally, tally.requests + hanging, number >= 20);
         }
+        health
+    }
+
+    fn symptom(normal: Second, later: Second) -> Option<Symptom> {
+        let health = health_after(normal, later);
         let symptom = find_symptom(&health);
         assert_eq!(health.healthy_since.is_some(), symptom.is_none() && later.0 > 0);
         symptom
@@ -117,6 +126,15 @@ mod tests {
             Some(Symptom::Failures { share: 0.02, cause: "HTTP429".into() })
         );
         assert!(matches!(symptom(CALM, Second(100, 200, 0, 0)), Some(Symptom::Slow { .. })));
+    }
+
+    #[test]
+    fn few_failures_are_noticed_only_if_there_are_normally_none() {
+        let (flawless, flawed) = (Second(1_000, 10, 0, 0), Second(999, 10, 1, 0));
+        assert_eq!(symptom(flawless, flawed), None);
+        assert_eq!(health_after(flawless, flawed).unhealthy_at, Some(25_000));
+        assert_eq!(health_after(flawed, flawed).unhealthy_at, None);
+        assert_eq!(health_after(flawless, flawless).unhealthy_at, None);
     }
 
     #[test]
