@@ -128,3 +128,10 @@ fn small_or_late_growth_is_unclear() {
     expect_course(|at, _| 20.0 + 100.0 * at, None, is_unclear);
     expect_course(|at, _| if at < 0.8 { 20.0 } else { 400.0 }, None, is_unclear);
 }
+
+#[test]
+fn late_step_does_not_make_small_drift_leak() {
+    let drift = |at: f64| 200.0 + 30.0 * at;
+    expect_course(|at, _| drift(at) + 9_000.0 * (at - 0.88).max(0.0), None, |it| matches!(it, Course::Unclear(_)));
+    expect_course(|at, _| 200.0 + 300.0 * at + if at < 0.9 { 0.0 } else { 900.0 }, None, |it| it == Course::Steady);
+}

@@ -15,6 +15,8 @@ const PERIODS: [(f64, f64); 2] = [(AFTER_WARM_UP, 1.0), (AFTER_WARM_UP / 2.0, 4.
 const NEGLIGIBLE: f64 = 0.25;
 /// Share of its first slope that a steady rise keeps. Profiles are sampled, so their slopes vary much.
 const KEPT: f64 = 0.33;
+/// Share of the amount that the steady part of a rise must have. The floor doesn't see the latest samples, which can be a step.
+const STEADY_SHARE: f64 = 0.5;
 /// Shortest series that can show a leak, in hours.
 const MIN_HOURS: f64 = 30.0 / 3_600.0;
 /// Factor by which a series must be longer to tell whether an uneven rise has ended.
@@ -93,7 +95,9 @@ pub fn trend(series: &Series, amount: f64, limit: Option<f64>) -> Trend {
     let steady = |part: &[Bucket]| Floor::new(part, width, 0.0).filter(|floor| floor.rises_steadily(KEPT));
     for (share, factor) in PERIODS {
         let part = last_share(&floors, share);
-        if let Some(floor) = steady(part).filter(|floor| level - floor.start >= factor * amount)
+        if let Some(floor) = steady(part)
+            && level - floor.start >= factor * amount
+            && floor.excess >= STEADY_SHARE * factor * amount
             && verdict(part) == Verdict::Failed
         {
             return Trend { per_hour: floor.per_hour, ..trend(Course::Steady) };
