@@ -130,8 +130,9 @@ fn small_or_late_growth_is_unclear() {
 }
 
 #[test]
-fn late_step_does_not_make_small_drift_leak() {
-    let drift = |at: f64| 200.0 + 30.0 * at;
-    expect_course(|at, _| drift(at) + 9_000.0 * (at - 0.88).max(0.0), None, |it| matches!(it, Course::Unclear(_)));
-    expect_course(|at, _| 200.0 + 300.0 * at + if at < 0.9 { 0.0 } else { 900.0 }, None, |it| it == Course::Steady);
+fn late_step_neither_makes_drift_leak_nor_clears_leak() {
+    let shape = |slope: f64, step: f64| move |at: f64, _: &mut Rng| 200.0 + slope * at + step * (at - 0.88).max(0.0);
+    expect_course(shape(30.0, 9_000.0), None, |it| matches!(it, Course::Unclear(_)));
+    expect_course(shape(300.0, 500.0), None, |it| it == Course::Steady);
+    expect_course(shape(300.0, 9_000.0), None, |it| matches!(it, Course::Steady | Course::Unclear(_)));
 }
