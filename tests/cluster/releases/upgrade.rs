@@ -85,13 +85,50 @@ async fn active_run_of_format_5_is_aborted_after_upgrade() {
     let release = Release::named("9e6501f");
     let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
     apply_manifest(&cluster, &release, "active");
+    check_abort(&cluster, "app").await;
+}
+
+#[tokio::test]
+async fn finished_runs_of_format_6_keep_their_findings() {
+    let release = Release::named("f62f5ae");
+    for (directory, run, finding) in
+        [("finished", "app-ttymm", "lost-requests/errors"), ("gate", "app-j2yek", "changed-response/release/responses")]
+    {
+        let cluster = ControlPlane::start(&release, &release.objects_in(&[directory])).await;
+        check_report_of(run, directory, &cluster, &release, 1);
+        let report = parse_json(&fs::read_to_string(cluster.directory.join("report/summary.json")).unwrap());
+        assert_eq!(report["findings"][0]["id"], finding);
+    }
+}
+
+#[tokio::test]
+async fn active_run_of_format_6_is_aborted_after_upgrade() {
+    let release = Release::named("f62f5ae");
+    let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
+    cluster.kubectl(&["apply", "--filename", release.path("manifests/roles-of-active.yaml").to_str().unwrap()]);
+    check_abort(&cluster, "app-u47or").await;
+}
+
+#[tokio::test]
+async fn manifests_of_format_6_are_valid_and_their_roles_are_enough() {
+    let release = Release::named("f62f5ae");
+    let metadata = json!({"name": "me-tenant", "uid": "1", "creationTimestamp": "2027-01-04T00:00:00Z"});
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+    let cluster = ControlPlane::start(&release, &[namespace]).await;
+    for name in ["all-faults", "gate", "schedule"] {
+        apply_manifest(&cluster, &release, name);
+        cluster.kubectl(&["delete", "roles,soakruns.soak.dev", "--all"]);
+    }
+}
+
+async fn check_abort(cluster: &ControlPlane, run: &str) {
     let mut operator = cluster.operator("127.0.0.1:0");
     operator.arg("--helper-image=localhost/helper:1");
     let _operator = cluster.start_after_upgrade(operator);
-    stdout(cluster.plugin(&["abort", "app"]));
-    let status = json!(cluster.namespace.wait_until_finished("app").await.status);
+    stdout(cluster.plugin(&["abort", run]));
+    let status = json!(cluster.namespace.wait_until_finished(run).await.status);
     assert_eq!(json!([status["phase"], status["reason"]]), json!(["Aborted", "Aborted"]), "{status:#}");
-    stdout(cluster.plugin(&["report", "app", "--output", cluster.directory.join("report").to_str().unwrap()]));
+    stdout(cluster.plugin(&["report", run, "--output", cluster.directory.join("report").to_str().unwrap()]));
     let is_empty = || async { cluster.list(API, "failureinjections").await.is_empty().then_some(()) };
     wait_for("the deletion of all injections", is_empty).await;
 }
@@ -108,10 +145,9 @@ fn apply_manifest(cluster: &ControlPlane, release: &Release, name: &str) {
     let rules = |role: &Value| (role["kind"] == "Role").then(|| role["rules"].clone());
     let objects = serde_json::Deserializer::from_str(&changes).into_iter::<Value>();
     let needed: Vec<Value> = objects.filter_map(|object| rules(&object.unwrap())).collect();
-    assert_eq!(
-        json!(needed),
-        json!([parse_json(&cluster.kubectl(&["get", "role", "soak-app", "--output=json"]))["rules"]])
-    );
+    let stored = parse_json(&cluster.kubectl(&["get", "roles", "--output=json"]));
+    let stored: Vec<Value> = stored["items"].as_array().unwrap().iter().filter_map(rules).collect();
+    assert!(needed.len() == stored.len() && needed.iter().all(|it| stored.contains(it)), "{needed:#?}\n{stored:#?}");
 }
 
 /// Without a node, the inspector is silent, so the run is judged on what it has stored.
