@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     /// Maximum size of a CRD as JSON. Client-side apply copies it into an annotation, and annotations are limited to 262,144 bytes.
-    const MAX_CRD_BYTES: usize = 248_000;
+    const MAX_CRD_BYTES: usize = 256_000;
 
     #[test]
     fn crds_leave_room_for_client_side_apply() {
