@@ -105,7 +105,11 @@ enum Command {
         name: String,
     },
     /// Build the operator image. The last line is the path of the OCI archive.
-    Image,
+    Image {
+        /// Use the development build, which takes seconds instead of minutes.
+        #[arg(long)]
+        dev: bool,
+    },
     /// Manage Kubernetes clusters on this machine, which are built from source.
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -236,8 +240,12 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
             println!("{}", tools::path(&name)?.display());
             Ok(())
         }
-        Command::Image => {
-            println!("{}", images::operator_image::released()?.display());
+        Command::Image { dev } => {
+            println!(
+                "{}",
+                (if dev { images::operator_image::for_tests()? } else { images::operator_image::released()? })
+                    .display()
+            );
             Ok(())
         }
         Command::Cluster(command) => run_cluster(command),
