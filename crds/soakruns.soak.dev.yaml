@@ -2113,7 +2113,7 @@ spec:
                                 maxLength: 100
                                 minLength: 1
                                 type: string
-                              maxItems: 8
+                              maxItems: 16
                               type: array
                           type: object
                         per:
@@ -4552,7 +4552,7 @@ spec:
                                 maxLength: 100
                                 minLength: 1
                                 type: string
-                              maxItems: 8
+                              maxItems: 16
                               type: array
                           type: object
                         owner:
@@ -5137,6 +5137,13 @@ spec:
                           - kind
                           - name
                           type: object
+                        strategy:
+                          description: Way to replace pods that don't recover.
+                          enum:
+                          - AllAtOnce
+                          - Careful
+                          nullable: true
+                          type: string
                       required:
                       - replacePodsOf
                       type: object

@@ -393,6 +393,12 @@ spec:
                           x-kubernetes-validations:
                           - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                             rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                        oneByOne:
+                          description: Whether to replace the pods one at a time. Pods that aren't ready are deleted first, lowest ordinal first. Each ready pod is evicted as soon as all others and `recovery.objectRef` are ready, or deleted if the service account can't evict pods.
+                          type: boolean
+                        withinBudget:
+                          description: Whether to affect only as many of the selected pods as their `PodDisruptionBudget` allows at that moment, and at least one. Without a budget, the fault affects one pod.
+                          type: boolean
                       type: object
                     process:
                       description: Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.
@@ -1898,6 +1904,10 @@ spec:
                           x-kubernetes-validations:
                           - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                             rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                        oneByOne:
+                          type: boolean
+                        withinBudget:
+                          type: boolean
                       type: object
                     process:
                       nullable: true
@@ -2432,6 +2442,12 @@ spec:
                     x-kubernetes-validations:
                     - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                       rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                  oneByOne:
+                    description: Whether to replace the pods one at a time. Pods that aren't ready are deleted first, lowest ordinal first. Each ready pod is evicted as soon as all others and `recovery.objectRef` are ready, or deleted if the service account can't evict pods.
+                    type: boolean
+                  withinBudget:
+                    description: Whether to affect only as many of the selected pods as their `PodDisruptionBudget` allows at that moment, and at least one. Without a budget, the fault affects one pod.
+                    type: boolean
                 type: object
               process:
                 description: Fault that pauses the processes of a container or sends them a signal. Requires a helper pod on the node.

@@ -123,6 +123,8 @@ reasons! {
     DisturbedByInspector = "DisturbedByInspector", "Set `podLeaks.forceCollections` to `false`, or start Node.js with `--inspect`";
     /// A load didn't recover or a probe failed while other programs starved the pods. The cycle is inconclusive.
     BusyNode = "BusyNode", "Repeat the run on a node with free processors, or raise the CPU requests of the pods";
+    /// A load didn't recover, and new pods had the same symptom. The cycle is inconclusive.
+    OutsideCause = "OutsideCause", "Check the dependencies of the service and its network, and repeat the run";
     /// A step was stopped before it finished.
     Stopped = "Stopped";
     /// The outputs of a step are invalid or too large.

@@ -2,6 +2,9 @@
 //!
 //! A symptom is excused if, for most of its time, the node had no free processor, other programs used most of it, and a pod waited long
 //! enough to explain the delay. A pod that hangs doesn't wait for a processor, so it still fails.
+//!
+//! No inspector sees a starved dependency. But after a careful repair has shown that new pods are just as slow, a node without idle time is
+//! enough to excuse a delay.
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
@@ -14,7 +17,7 @@ use soak_api::{
     checkpoint::{
         Alert, Alerts, Cause, CpuSample, Failure, OutputValue, SectionKind, SectionStatus, StepState, StepStatus,
     },
-    findings::{Finding, Restart, RestartCause},
+    findings::{Diagnosis, Finding, Restart, RestartCause},
     spec::{monitor::AlertPolicy, step::InjectStep},
     text,
 };
@@ -37,9 +40,16 @@ const LIMIT_MILLIS: u64 = 120_000;
 const PROBE_TIME: TimeDelta = TimeDelta::seconds(45);
 const PROBE_DELAY: f64 = 5.0;
 
-/// Samples in which other programs have starved the inspected pods. They cover about ten minutes.
+/// Samples in which the nodes of the inspected pods had no idle time. They cover about ten minutes.
 #[derive(Debug, Default)]
-pub(crate) struct Overloads(Vec<Overload>);
+pub(crate) struct Overloads {
+    /// Those in which other programs have starved a pod.
+    starved: Vec<Overload>,
+    /// Times of all of them.
+    full: Vec<TimeSpan>,
+    /// Whether new pods have been just as slow on such a node.
+    has_control: bool,
+}
 
 #[derive(Debug)]
 struct Overload {
@@ -53,20 +63,23 @@ impl Overloads {
     pub(crate) fn find(plan: &Plan, status: &RunState, context: &Context<'_>) -> Self {
         let workers: f64 = status.loads.iter().filter(|load| load.activation.is_some()).map(|load| load.cores).sum();
         let all = context.observations.monitors.values().map(|observation| &observation.inspections);
-        let mut found = Vec::new();
+        let mut found =
+            Self { has_control: status.after_repair.is_some_and(|it| it.excuses_full_node), ..Self::default() };
         for ContainerReadings { inspection, readings, .. } in all.clone().flat_map(|it| &it.readings) {
+            let time_of = |it: &CpuSample| TimeSpan::from([it.from, it.until].map(|at| readings.operator_time(at)));
+            found.full.extend(readings.cpu().filter(|sample| is_node_full(sample)).map(time_of));
             let throttled = readings.cpu().filter(|sample| starvation::is_throttled(sample));
             let throttled: Vec<i64> = throttled.map(|sample| sample.until).collect();
             let is_at_limit = |sample: &CpuSample| throttled.iter().any(|at| at.abs_diff(sample.until) <= LIMIT_MILLIS);
             for sample in readings.cpu().filter(|sample| is_starved(sample) && !is_at_limit(sample)) {
                 let own = workers + all.clone().map(|it| cores_on_full_nodes(it, sample)).sum::<f64>();
-                let time = TimeSpan::from([sample.from, sample.until].map(|at| readings.operator_time(at)));
+                let time = time_of(sample);
                 if own * sample.seconds <= MAX_OWN * sample.node_used && !is_stressed(plan, status, time) {
-                    found.push(Overload { pod: inspection.pod.clone(), time, sample: *sample });
+                    found.starved.push(Overload { pod: inspection.pod.clone(), time, sample: *sample });
                 }
             }
         }
-        Self(found)
+        found
     }
 
     /// Returns whether a pod has waited long enough for a delay, during most of a time. Without a name, any pod counts.
@@ -75,23 +88,41 @@ impl Overloads {
             let needed = (delay_seconds / 2.0).clamp(MIN_WAITED * sample.seconds, MAX_WAITED * sample.seconds);
             sample.waited >= needed && pod.is_none_or(|pod| pod == own)
         };
-        let mut times: Vec<TimeSpan> = self.0.iter().filter(is_enough).map(|overload| overload.time).collect();
-        times.sort_by_key(|span| span.first);
-        let (mut covered, mut reached) = (0, time.first);
-        for span in times {
-            let end = span.last.min(time.last);
-            covered += (end - span.first.max(reached)).max(0);
-            reached = reached.max(end);
-        }
-        2 * covered > time.last - time.first
+        cover_most(self.starved.iter().filter(is_enough).map(|overload| overload.time).collect(), time)
+    }
+
+    /// Returns whether a node had no idle time during most of a time.
+    pub(crate) fn is_node_full(&self, time: TimeSpan) -> bool {
+        cover_most(self.full.clone(), time)
+    }
+
+    /// Returns whether new pods have been just as slow on a node without idle time.
+    pub(crate) const fn has_control(&self) -> bool {
+        self.has_control
+    }
+
+    /// Returns whether a delay at a time proves nothing, although no pod has waited for a CPU.
+    pub(crate) fn excuses_delay(&self, time: TimeSpan) -> bool {
+        self.has_control && self.is_node_full(time)
     }
 
     /// Returns whether the node has made a probe fail.
     pub(crate) fn explain_kill(&self, restart: &Restart) -> bool {
         let time = [restart.at - PROBE_TIME, restart.at].map(|at| at.timestamp_millis()).into();
         matches!(restart.cause, RestartCause::LivenessProbe | RestartCause::StartupProbe)
-            && self.explain(Some(&restart.pod), time, PROBE_DELAY)
+            && (self.explain(Some(&restart.pod), time, PROBE_DELAY) || self.excuses_delay(time))
     }
+}
+
+fn cover_most(mut spans: Vec<TimeSpan>, time: TimeSpan) -> bool {
+    spans.sort_by_key(|span| span.first);
+    let (mut covered, mut reached) = (0, time.first);
+    for span in spans {
+        let end = span.last.min(time.last);
+        covered += (end - span.first.max(reached)).max(0);
+        reached = reached.max(end);
+    }
+    2 * covered > time.last - time.first
 }
 
 fn is_node_full(sample: &CpuSample) -> bool {
@@ -157,6 +188,7 @@ fn explains_step(status: &RunState, step: &StepStatus) -> bool {
     let restarts = status.monitors().iter().flat_map(|monitor| &monitor.restarts);
     let own = restarts.filter(|restart| step.started_at <= Some(restart.at) && Some(restart.at) <= step.finished_at);
     step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true))
+        || Diagnosis::read(&step.outputs).is_some_and(Diagnosis::clears_pods)
         || step.reason == Reason::NotRecovered && are_all_excused(own.map(|restart| restart.is_node_busy))
 }
 
@@ -165,7 +197,8 @@ fn are_all_excused(excuses: impl Iterator<Item = bool>) -> bool {
     excuses.reduce(|one, other| one && other).unwrap_or(false)
 }
 
-/// Returns the failure that makes a cycle inconclusive instead of this one, if the node has caused all of its failures.
+/// Returns the failure that makes a cycle inconclusive instead of this one, if the node or another cause outside of the pods explains
+/// all of its failures.
 pub(crate) fn excuse(section: &SectionStatus, status: &RunState, failure: Failure, now: DateTime<Utc>) -> Failure {
     let steps = section.phases.iter().flat_map(|phase| &phase.steps);
     let steps = steps.filter(|step| step.state == StepState::Failed && !step.tolerated);
@@ -176,10 +209,18 @@ pub(crate) fn excuse(section: &SectionStatus, status: &RunState, failure: Failur
     let is_excused = section.section == SectionKind::Cycle
         && !is_interruption(&failure)
         && matches!(*failure.cause, Cause::Step { .. } | Cause::Alert { .. })
-        && are_all_excused(steps.map(|step| explains_step(status, step)).chain(alerts));
+        && are_all_excused(steps.clone().map(|step| explains_step(status, step)).chain(alerts));
     if !is_excused {
         return failure;
     }
-    let message = text::cut(&format!("while the node was overloaded: {}", failure.message), text::MESSAGE);
-    Failure { reason: Reason::BusyNode, message, cause: failure.cause, ..Failure::default() }
+    let is_on_idle_node = |step: &StepStatus| {
+        Diagnosis::read(&step.outputs) == Some(Diagnosis::Outside) && !step.outputs.contains_key(InjectStep::BUSY_NODE)
+    };
+    let (reason, circumstance) = if steps.into_iter().any(is_on_idle_node) {
+        (Reason::OutsideCause, "with new pods too")
+    } else {
+        (Reason::BusyNode, "while the node was overloaded")
+    };
+    let message = text::cut(&format!("{circumstance}: {}", failure.message), text::MESSAGE);
+    Failure { reason, message, cause: failure.cause, ..Failure::default() }
 }

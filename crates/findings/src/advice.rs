@@ -5,11 +5,17 @@ use soak_analysis::load::cause;
 use soak_api::{
     Reason,
     checkpoint::{Cause, CheckResult, ResidueEvidence, Resource},
-    findings::{Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RestartCause},
+    findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RestartCause},
 };
 
 pub(crate) const BUSY_NODE: &str =
     "repeat the run on a node with free processors, or raise the CPU requests of the pods";
+pub(crate) const STARVED_DEPENDENCY: &str =
+    "repeat the run on a node with idle CPU, or give the dependencies of the service CPU requests";
+pub(crate) const OUTSIDE_CAUSE: &str = "check the dependencies of the service and its network, and repeat the run";
+pub(crate) const UNREPAIRED: &str = "the service may still be broken, so check it, and restart its pods if necessary";
+const OVERLOAD: &str =
+    "limit retries with a budget and a backoff, and limit queues, so that work that nothing waits for is dropped";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
 pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with --duration";
 /// Fix for a gap whose message names its cause.
@@ -63,6 +69,7 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice
     };
     let of_fault = fault.map(skip_fault).or_else(|| own_skip.clone());
     let (fix, skip) = match incident.kind {
+        IncidentKind::NoRecovery if incident.diagnosis == Some(Diagnosis::Overload) => (OVERLOAD.into(), of_fault),
         IncidentKind::NoRecovery => (for_recovery(fault), of_fault),
         IncidentKind::Restart(cause) => (for_restart(cause, fault), of_fault),
         IncidentKind::LogMatch => (LOG_MATCH.into(), own_skip),

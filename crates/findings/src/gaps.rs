@@ -8,7 +8,7 @@ use crate::{
 use soak_analysis::load::{MAX_NAMES, OTHER, SCRIPT};
 use soak_api::{
     checkpoint::{Cause, CheckResult, Outcome},
-    findings::{FaultBehavior, FaultResult, Finding, FindingKind},
+    findings::{FaultBehavior, FaultResult, Finding, FindingKind, Incident},
 };
 
 pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
@@ -42,6 +42,27 @@ pub fn excuse(symptom: Finding) -> Finding {
         source: symptom.source,
         ..gap(FindingKind::BusyNode, "cpu", message, advice::BUSY_NODE)
     }
+}
+
+/// Turns a missing recovery that new pods have shown too into a gap.
+pub(crate) fn outside_cause(symptom: Finding, incident: &Incident) -> Finding {
+    let (kind, subject, node, fix) = if incident.is_node_busy {
+        (FindingKind::BusyNode, "cpu", " on a node without idle CPU", advice::STARVED_DEPENDENCY)
+    } else {
+        (FindingKind::Incomplete, "outside-cause", "", advice::OUTSIDE_CAUSE)
+    };
+    let message =
+        format!("new pods had the same symptom{node}, so its cause is outside of the pods: {}", symptom.message);
+    let Finding { during, first_at, source, .. } = symptom;
+    Finding { during, first_at, source, ..gap(kind, subject, message, fix) }
+}
+
+/// Returns the gap for a careful repair that has failed, and has ended the run.
+pub(crate) fn unrepaired(step: Finding, incident: &Incident) -> Finding {
+    let message =
+        format!("the run ended early, because it couldn't replace the pods that didn't recover: {}", incident.message);
+    let Finding { during, first_at, source, .. } = step;
+    Finding { during, first_at, source, ..gap(FindingKind::Incomplete, "repair", message, advice::UNREPAIRED) }
 }
 
 fn undecided(CheckResult { status, evidence }: &CheckResult) -> Found {

@@ -6,7 +6,7 @@ use crate::older;
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure, Outcome, OutputValue, SectionKind, TimeRange},
-    findings::{Fault, FaultResult, Incident, IncidentKind, Incidents, Restart, RestartCause},
+    findings::{Diagnosis, Fault, FaultResult, Incident, IncidentKind, Incidents, Restart, RestartCause},
     records::{AlertRecord, CycleRecord, PhaseRecord, StepRecord},
     spec::{
         monitor::{AlertPolicy, MonitorKind},
@@ -35,7 +35,8 @@ pub fn add_section(incidents: &mut Incidents, record: &CycleRecord) {
     for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()) {
         add_fault(&mut incidents.faults, record, phase, step);
     }
-    let is_excused = record.failure.as_ref().is_some_and(|failure| failure.reason == Reason::BusyNode);
+    let is_excused =
+        record.failure.as_ref().is_some_and(|it| matches!(it.reason, Reason::BusyNode | Reason::OutsideCause));
     if record.outcome != Outcome::Failed && !is_excused {
         return;
     }
@@ -165,7 +166,9 @@ impl<'a> Section<'a> {
         for &(phase, step) in &failed {
             let has_symptom =
                 step.reason == Reason::NotRecovered && step.outputs.contains_key(InjectStep::LOAD_SYMPTOM);
-            if !has_symptom && record.finished_at.is_none() {
+            let diagnosis = Diagnosis::read(&step.outputs);
+            let is_undecided = !has_symptom || diagnosis == Some(Diagnosis::Open);
+            if is_undecided && record.finished_at.is_none() || diagnosis == Some(Diagnosis::Control) {
                 continue;
             }
             let from = step.started_at.unwrap_or(phase.started_at);
@@ -189,6 +192,7 @@ impl<'a> Section<'a> {
                     if unready > Some(0.0) { Restart::BACK_OFF } else { TimeDelta::zero() },
                 ),
                 is_node_busy: step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true)),
+                diagnosis: diagnosis.filter(|it| *it != Diagnosis::Open),
                 fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
                 ..Incident::default()
             };
@@ -269,8 +273,8 @@ pub(crate) fn add_occurrence(all: &mut Vec<Incident>, new: Incident, time: TimeR
     let is_same = |known: &Incident| {
         let has_same_source = matches!(new.kind, IncidentKind::Restart(_)) || known.source == new.source;
         let has_same_text = || known.fault == new.fault && text::pattern(&known.message) == text::pattern(&message);
-        (known.kind, known.section, known.follows, known.is_node_busy)
-            == (new.kind, new.section, new.follows, new.is_node_busy)
+        (known.kind, known.section, known.follows, known.is_node_busy, known.diagnosis)
+            == (new.kind, new.section, new.follows, new.is_node_busy, new.diagnosis)
             && has_same_source
             && (new.kind != IncidentKind::Step || known.reason == new.reason && has_same_text())
     };

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use crate::incidents::{add_occurrence, add_section, from_failure};
 use soak_api::{
     checkpoint::{Cause, Failure, Outcome, SectionKind, TimeRange},
-    findings::{ContainerEnd, Incident, IncidentKind, Incidents, Restart, RestartCause},
+    findings::{ContainerEnd, Incident, IncidentKind, Incidents, Probes, Restart, RestartCause},
     records::{CycleHistory, CycleRecord, EventRecord, SummaryRecord},
     spec::monitor::MonitorKind,
 };
@@ -91,6 +91,7 @@ pub(crate) fn restarts(earlier: &Incidents, record: &CycleRecord, monitor: &str)
         let events: Vec<EventRecord> = events.cloned().collect();
         let exit_code = state.rsplit_once("exit code ").and_then(|(_, code)| code.parse().ok());
         let end = ContainerEnd {
+            probes: Probes::default(),
             at: alert.since,
             is_oom_killed: alert.alert == "OOMKilled" || state.starts_with("OOMKilled"),
             exit_code: exit_code.unwrap_or(0),

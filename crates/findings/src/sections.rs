@@ -9,7 +9,7 @@ use crate::{
 use soak_api::{
     Reason,
     checkpoint::{Cause, SectionKind},
-    findings::{Finding, FindingKind, Incident, IncidentKind, RestartCause},
+    findings::{Diagnosis, Finding, FindingKind, Incident, IncidentKind, RestartCause},
     records::{FaultCounts, MatchedLine},
     renames::without_advice,
 };
@@ -52,6 +52,11 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         skip: advice.skip,
         source: incident.source.clone(),
     };
+    match incident.diagnosis {
+        Some(Diagnosis::Outside) => return Found::new(gaps::outside_cause(finding, incident), Rank::Check),
+        Some(Diagnosis::Unrepaired) => return Found::new(gaps::unrepaired(finding, incident), Rank::Check),
+        _ => {}
+    }
     if incident.is_node_busy {
         // A back-off after these kills is part of the gap, but the engine alone excuses the requests of a check.
         let role = if let Role::Restart(cause, _) = role { Role::Restart(cause, Vec::new()) } else { Role::None };
@@ -129,6 +134,11 @@ fn lines<'a>(run: &'a Run<'_>, name: Option<&'a str>) -> impl Iterator<Item = &'
 fn describe_no_recovery(incident: &Incident) -> String {
     let message = without_advice(&incident.message);
     match incident.sections {
+        _ if incident.diagnosis == Some(Diagnosis::Overload) => {
+            format!(
+                "{message}; the same pods recovered after a pause of the load, so the overload had sustained itself"
+            )
+        }
         0 | 1 => message.to_owned(),
         cycles => format!("{message}; this happened in {}", counted(cycles.into(), "cycle")),
     }

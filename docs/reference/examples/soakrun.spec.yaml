@@ -71,7 +71,9 @@ spec:
           pod: {image: "registry.example/load:1", args: ["${params.users}"]}
     - name: outage
       faultPolicy: Adaptive
-      onNotRecovered: {replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}}
+      onNotRecovered:
+        replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}
+        strategy: Careful
       steps:
         - name: stall
           inject:

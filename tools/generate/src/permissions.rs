@@ -79,6 +79,8 @@ const fn condition(when: When) -> &'static str {
         When::GroupsByZone => "With `target.groupBy: Zone`, ",
         When::Deletes => "Without `evict`, ",
         When::Evicts => "With `evict`, ",
+        When::ReplacesOneByOne => "With `oneByOne`, ",
+        When::RespectsBudget => "With `withinBudget`, ",
         When::Restores => "With `restore`, ",
         When::RollsStatefulSet => "For the pod template of a StatefulSet, ",
         When::ListsPeers => "With `peerSelector`, `outgoing` or the mode `NetworkPolicy`, ",

@@ -93,12 +93,17 @@ fn has_crashed_again(pod: &DynamicObject) -> bool {
         || needs_init_containers && statuses("initContainerStatuses").any(|it| has_crashed(it, false))
 }
 
+fn is_unschedulable(status: &Value) -> bool {
+    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    conditions.any(|it| it["type"] == "PodScheduled" && it["reason"] == "Unschedulable")
+}
+
 pub(super) fn parse_time(time: &Value) -> Option<DateTime<Utc>> {
     time.as_str()?.parse().ok()
 }
 
-/// Returns the variables for a pod: `name`, `phase`, `ready`, `ended`, `restarts`, `restarted`, `oomKilled`, `crashLoop` and `reason`.
-/// `restarted` and `oomKilled` cover containers that restarted or terminated after `since`. The sample is the number of restarts.
+/// Returns the variables for a pod: `name`, `phase`, `ready`, `ended`, `restarts`, `restarted`, `oomKilled`, `crashLoop`,
+/// `unschedulable` and `reason`. `restarted` and `oomKilled` cover containers that restarted or terminated after `since`. The sample is the number of restarts.
 pub(super) fn subject(pod: &DynamicObject, since: DateTime<Utc>) -> Subject {
     let status = &pod.data["status"];
     let containers = containers(pod);
@@ -138,6 +143,7 @@ pub(super) fn subject(pod: &DynamicObject, since: DateTime<Utc>) -> Subject {
         "oomKilled": oom_killed,
         "crashLoop": containers.iter().filter_map(waiting).any(|reason| reason == "CrashLoopBackOff")
             || !terminated && has_crashed_again(pod),
+        "unschedulable": !terminated && is_unschedulable(status),
         "reason": reason.unwrap_or_default(),
     });
     #[expect(clippy::cast_precision_loss, reason = "nothing restarts that often")]

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use chrono::{DateTime, SubsecRound, Utc};
+use chrono::{DateTime, SubsecRound, TimeDelta, Utc};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::{
@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::pods::{containers, parse_time};
 use crate::{evidence::describe_event, log_lines::LogLines};
 use soak_api::{
-    findings::{ContainerEnd, Restart},
+    findings::{ContainerEnd, Probes, Restart},
     records::EventRecord,
     text,
 };
@@ -37,6 +37,7 @@ pub(super) struct End {
     at: DateTime<Utc>,
     is_oom_killed: bool,
     exit_code: i32,
+    probes: Probes,
     /// Whether another container has taken its place, so that its log is the previous one.
     is_replaced: bool,
 }
@@ -95,10 +96,26 @@ fn find_ends(pod: &DynamicObject) -> Vec<End> {
             container: container["name"].as_str()?.to_owned(),
             is_oom_killed: terminated["reason"] == "OOMKilled",
             exit_code: i32::try_from(terminated["exitCode"].as_i64()?).ok()?,
+            probes: find_probes(pod, &container["name"], parse_time(&terminated["startedAt"])),
             is_replaced: current.is_none(),
         })
     };
     containers(pod).into_iter().filter_map(find).collect()
+}
+
+fn find_probes(pod: &DynamicObject, name: &Value, started_at: Option<DateTime<Utc>>) -> Probes {
+    let lists = ["containers", "initContainers"].map(|list| pod.data["spec"][list].as_array());
+    let Some(container) = lists.into_iter().flatten().flatten().find(|it| it["name"] == *name) else {
+        return Probes::default();
+    };
+    let deadline = |started_at: DateTime<Utc>| {
+        let probe = container.get("startupProbe")?;
+        let number = |field: &str| probe[field].as_i64().unwrap_or(0);
+        // The first attempt can follow the initial delay at once.
+        let attempts = number("failureThreshold").saturating_sub(1).saturating_mul(number("periodSeconds"));
+        started_at.checked_add_signed(TimeDelta::try_seconds(attempts.saturating_add(number("initialDelaySeconds")))?)
+    };
+    Probes { has_liveness: container.get("livenessProbe").is_some(), startup_deadline: started_at.and_then(deadline) }
 }
 
 /// Access to the events and logs of a namespace.
@@ -112,7 +129,7 @@ pub(super) struct Reader<'a> {
 
 impl Reader<'_> {
     async fn explain(&self, end: &End) -> Restart {
-        let End { at, is_oom_killed, exit_code, .. } = *end;
+        let End { at, is_oom_killed, exit_code, probes, .. } = *end;
         let (events, log) = if is_oom_killed {
             (None, None)
         } else {
@@ -121,7 +138,7 @@ impl Reader<'_> {
             (events.ok().flatten(), log.ok().flatten())
         };
         let log = log.unwrap_or_default();
-        let cause = ContainerEnd { at, is_oom_killed, exit_code, events: events.as_deref(), log: &log }.cause();
+        let cause = ContainerEnd { at, is_oom_killed, exit_code, probes, events: events.as_deref(), log: &log }.cause();
         let seen_at = clock::now().trunc_subsecs(3);
         Restart { pod: end.pod.clone(), at, seen_at, cause, exit_code, is_node_busy: false }
     }

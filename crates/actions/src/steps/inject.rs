@@ -16,6 +16,7 @@ use super::{
     preflight::dry_run::{self, DryRunError},
     resource,
 };
+use crate::faults::mechanisms::deletion::is_ready;
 use soak_api::{
     FailureInjection, FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
@@ -103,9 +104,7 @@ fn count_unready(pods: &Listing, object: &Value) -> Option<i64> {
     let targets: Vec<&str> =
         status.journal.iter().filter(|it| it.target.kind == "Pod").map(|it| &*it.target.name).collect();
     let is_unready = |pod: &&Arc<DynamicObject>| {
-        let mut conditions = pod.data["status"]["conditions"].as_array().into_iter().flatten();
-        let is_ready = conditions.any(|it| it["type"] == "Ready" && it["status"] == "True");
-        !is_ready && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
+        !is_ready(pod) && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
     };
     targets.first()?;
     pods.objects().ok()??.iter().filter(is_unready).count().try_into().ok()

@@ -15,4 +15,16 @@ pub struct BadSeconds {
     pub all: u64,
     /// Number of those in which other programs starved the pods.
     pub starved: u64,
+    /// Number of the other ones in which requests were slow while the node had no idle time.
+    pub on_full_node: u64,
+}
+
+/// Consequences of careful repairs that didn't help.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct AfterRepair {
+    /// Whether new pods had the same symptom on a node without idle time, so that slowness on such a node proves nothing.
+    pub excuses_full_node: bool,
+    /// Whether the run ends with the current cycle, because later faults would only meet a broken system.
+    pub ends_run: bool,
 }

@@ -39,7 +39,7 @@ mod results;
 mod section;
 mod signal;
 
-pub use busy_node::BadSeconds;
+pub use busy_node::{AfterRepair, BadSeconds};
 pub use cause::Cause;
 pub use check::{
     BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, FailedRequests, Origin,
@@ -349,6 +349,9 @@ pub struct RunState {
     /// Faults that later cycles skip, by `PHASE/STEP`: those whose targets were replaced, and adaptive ones that would show nothing new.
     #[serde(rename = "unrecoveredFaults", skip_serializing_if = "BTreeSet::is_empty")]
     pub settled_faults: BTreeSet<String>,
+    /// Consequences of careful repairs that didn't help. Unset before the first one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after_repair: Option<AfterRepair>,
     /// Copy of `spec.criteria.notTested`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Finding, RestartCause};
+use super::{Diagnosis, Finding, RestartCause};
 use crate::{
     Reason,
     checkpoint::{Cause, SectionKind, TimeRange},
@@ -72,6 +72,8 @@ pub struct Incident {
     /// Whether other programs starved the pods at these times.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_node_busy: bool,
+    /// Result of the careful repair after a missing recovery.
+    pub diagnosis: Option<Diagnosis>,
     /// Number of occurrences.
     pub times: u32,
     /// Number of sections with an occurrence.

@@ -2,6 +2,7 @@
 //!
 //! This folder may use the checkpoint.
 
+mod diagnosis;
 mod incidents;
 mod restart;
 
@@ -11,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkpoint::Cause;
 
+pub use diagnosis::Diagnosis;
 pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents};
-pub use restart::{ContainerEnd, Restart, RestartCause};
+pub use restart::{ContainerEnd, Probes, Restart, RestartCause};
 
 /// Maximum number of findings and gaps in the status.
 pub const MAX_STATUS_FINDINGS: usize = 12;

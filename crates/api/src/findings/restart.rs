@@ -10,6 +10,8 @@ use crate::records::EventRecord;
 const KILL_TIME: TimeDelta = TimeDelta::minutes(2);
 /// Exit codes of a program that a signal has ended, or that has handled it.
 const SIGNALED: [i32; 3] = [0, 137, 143];
+/// Start of the message of an event that stands for many with the same reason. The rest is the message of the latest one.
+const COMBINED: &str = "(combined from similar events): ";
 /// Words with which Node.js and the JVM report the limit of their heap.
 const HEAP_LIMITS: [&str; 3] = [
     "JavaScript heap out of memory",
@@ -66,6 +68,15 @@ impl Restart {
     pub const BACK_OFF: TimeDelta = TimeDelta::minutes(6);
 }
 
+/// Probes that can kill a container.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Probes {
+    /// Whether the container has a liveness probe.
+    pub has_liveness: bool,
+    /// Earliest time at which its startup probe can have used up its attempts.
+    pub startup_deadline: Option<DateTime<Utc>>,
+}
+
 /// All that is known about the end of a container.
 #[derive(Clone, Copy, Debug)]
 pub struct ContainerEnd<'a> {
@@ -75,6 +86,8 @@ pub struct ContainerEnd<'a> {
     pub is_oom_killed: bool,
     /// Exit code of the container.
     pub exit_code: i32,
+    /// Probes of the container.
+    pub probes: Probes,
     /// Events of the pod. Unset if they can't be read.
     pub events: Option<&'a [EventRecord]>,
     /// End of the log of the container.
@@ -99,9 +112,17 @@ impl ContainerEnd<'_> {
         }
         // The kubelet drops events if a pod has many. An earlier kill or a failed probe then explains a signal too.
         let killed = self.events.into_iter().flatten().filter_map(|event| {
-            let (probe, is_kill) = read_probe(event)?;
             let is_recent = self.at - event.at <= KILL_TIME;
-            (is_kill && is_recent || is_signaled && (is_kill || is_recent)).then_some((event.at, probe))
+            let probe = match read_probe(event)? {
+                ProbeEvent::Kill(probe) if is_recent || is_signaled => probe,
+                ProbeEvent::StartupFailed if is_signaled && self.has_missed_startup() => RestartCause::StartupProbe,
+                ProbeEvent::LivenessFailed if is_signaled && is_recent => RestartCause::LivenessProbe,
+                ProbeEvent::Combined if is_signaled && is_recent && self.probes.has_liveness => {
+                    RestartCause::LivenessProbe
+                }
+                _ => return None,
+            };
+            Some((event.at, probe))
         });
         match killed.max_by_key(|(at, _)| *at) {
             Some((_, probe)) if is_signaled || !has_logged(&PANICS) => probe,
@@ -110,14 +131,31 @@ impl ContainerEnd<'_> {
             _ => RestartCause::Unknown,
         }
     }
+
+    /// Returns whether the container has ended when its startup probe ran out of attempts. Earlier failures of that probe are normal.
+    fn has_missed_startup(&self) -> bool {
+        self.probes.startup_deadline.is_some_and(|deadline| deadline <= self.at && self.at - deadline <= KILL_TIME)
+    }
 }
 
-/// Returns the probe that an event is about, and whether the kubelet kills the container for it.
-fn read_probe(EventRecord { reason, message, .. }: &EventRecord) -> Option<(RestartCause, bool)> {
+/// Event about a probe.
+enum ProbeEvent {
+    /// The kubelet kills the container for this probe.
+    Kill(RestartCause),
+    LivenessFailed,
+    StartupFailed,
+    /// Probes have failed, and the event only says that the latest one was the readiness probe.
+    Combined,
+}
+
+fn read_probe(EventRecord { reason, message, .. }: &EventRecord) -> Option<ProbeEvent> {
+    let latest = message.strip_prefix(COMBINED).unwrap_or(message);
     match reason.as_str() {
-        "Killing" if message.contains("failed liveness probe") => Some((RestartCause::LivenessProbe, true)),
-        "Killing" if message.contains("failed startup probe") => Some((RestartCause::StartupProbe, true)),
-        "Unhealthy" if message.starts_with("Liveness probe failed") => Some((RestartCause::LivenessProbe, false)),
+        "Killing" if message.contains("failed liveness probe") => Some(ProbeEvent::Kill(RestartCause::LivenessProbe)),
+        "Killing" if message.contains("failed startup probe") => Some(ProbeEvent::Kill(RestartCause::StartupProbe)),
+        "Unhealthy" if latest.starts_with("Liveness probe failed") => Some(ProbeEvent::LivenessFailed),
+        "Unhealthy" if latest.starts_with("Startup probe failed") => Some(ProbeEvent::StartupFailed),
+        "Unhealthy" if message.starts_with(COMBINED) => Some(ProbeEvent::Combined),
         _ => None,
     }
 }
@@ -152,9 +190,35 @@ mod tests {
             (1, Some(Vec::new()), "http: panic serving 10.0.0.1: nil map", Exit),
             (137, None, "", Unknown),
         ] {
-            let end = ContainerEnd { at, is_oom_killed: false, exit_code, events: events.as_deref(), log };
+            let probes = Probes::default();
+            let end = ContainerEnd { at, is_oom_killed: false, exit_code, probes, events: events.as_deref(), log };
             assert_eq!(end.cause(), expected, "{end:?}");
             assert_eq!(ContainerEnd { is_oom_killed: true, ..end }.cause(), MemoryLimit);
+        }
+    }
+
+    #[test]
+    fn failed_probe_explains_signal_without_event_about_kill() {
+        let at = DateTime::UNIX_EPOCH + TimeDelta::days(1);
+        let liveness = Probes { has_liveness: true, startup_deadline: None };
+        let startup = |seconds| Probes { has_liveness: true, startup_deadline: Some(at - TimeDelta::seconds(seconds)) };
+        let combined = |message: &str| format!("{COMBINED}{message}");
+        for (exit_code, probes, message, expected) in [
+            (137, liveness, combined("Liveness probe failed: read tcp 10.0.0.1:40112"), LivenessProbe),
+            (143, liveness, combined("Readiness probe failed: read tcp 10.0.0.1:40113"), LivenessProbe),
+            (143, Probes::default(), combined("Readiness probe failed: read tcp 10.0.0.1:40113"), Exit),
+            (143, liveness, "Readiness probe failed: timeout".into(), Exit),
+            (1, liveness, combined("Liveness probe failed: read tcp 10.0.0.1:40112"), Exit),
+            (143, startup(2), "Startup probe failed: connection refused".into(), StartupProbe),
+            (137, startup(32), combined("Startup probe failed: connection refused"), StartupProbe),
+            (0, startup(-40), "Startup probe failed: connection refused".into(), Exit),
+            (137, startup(900), "Startup probe failed: connection refused".into(), Exit),
+            (1, startup(2), "Startup probe failed: connection refused".into(), Exit),
+        ] {
+            let reason = "Unhealthy".into();
+            let events = [EventRecord { at: at - TimeDelta::seconds(20), reason, message, ..Default::default() }];
+            let end = ContainerEnd { at, is_oom_killed: false, exit_code, probes, events: Some(&events), log: "" };
+            assert_eq!(end.cause(), expected, "{end:?}");
         }
     }
 }

@@ -173,7 +173,7 @@ pub struct Outside {
     pub phase: Option<String>,
     /// Names of more phases.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 8), inner(length(min = 1, max = 100)))]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 100)))]
     pub phases: Vec<String>,
     /// Name of an entry in `injections`, or of an `inject` step.
     #[schemars(length(min = 1, max = 100))]

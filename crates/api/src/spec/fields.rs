@@ -253,7 +253,10 @@ mod tests {
         assert_eq!(error.path, "run.phases[0].steps[1].slep");
         assert!(error.problem.starts_with("unknown field; must be one of apply, "), "{error}");
         let error = check_injection(&json!({"podKill": {"forced": true}}), "template").unwrap_err().to_string();
-        assert_eq!(error, "template.podKill.forced: unknown field; must be one of evict, force, gracePeriod");
+        assert_eq!(
+            error,
+            "template.podKill.forced: unknown field; must be one of evict, force, gracePeriod, oneByOne, withinBudget"
+        );
     }
 
     #[test]

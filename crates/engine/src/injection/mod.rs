@@ -23,7 +23,7 @@ use crate::time::clock_skew;
 use soak_api::{
     FailureInjection, FailureInjectionStatus, Reason,
     names::{FINALIZER, event},
-    spec::fault::FaultLifetime,
+    spec::fault::{Fault, FaultLifetime},
     status::injection::{EntryState, InjectionPhase, JournalEntry, RevertAction},
     text,
 };
@@ -207,7 +207,11 @@ impl InjectionMachine<'_> {
                 }
             }
         }
-        let pending = canary::next_entries(&self.status.journal, pending);
+        let mut pending = canary::next_entries(&self.status.journal, pending);
+        if let Some(limit) = self.limit_of_turn() {
+            pending.truncate(1);
+            terminating = terminating.map(|until| until.min(limit));
+        }
         if let Some((reason, message)) = failure {
             return self.start_reverting(reason, Some(&message));
         }
@@ -254,6 +258,13 @@ impl InjectionMachine<'_> {
         self.status.phase = InjectionPhase::Injected;
         let message = format!("Injected {} into {}", self.status.fault, self.status.target_summary);
         self.emit_event(ObjectEventType::Normal, event::INJECTED, message);
+    }
+
+    /// Returns the time until which the next pod can wait for its turn, if the fault replaces one pod at a time.
+    fn limit_of_turn(&self) -> Option<DateTime<Utc>> {
+        let plan = self.plan.ok().filter(|plan| matches!(&plan.fault, Fault::PodKill(kill) if kill.one_by_one))?;
+        let previous = self.status.journal.iter().filter_map(|entry| entry.injected_at).max();
+        Some(previous.or(self.status.journaled_at)? + plan.recovery.as_ref()?.timeout.as_chrono())
     }
 
     /// Returns the journal entry of a target whose fault is overdue. Ignores deletions of pods, because they can last for a grace period.

@@ -2,7 +2,7 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 
-use soak_analysis::load::{Tally, Tick};
+use soak_analysis::load::{Tally, Tick, cause};
 use soak_api::checkpoint::LoadHealth;
 
 /// Time for which a load must be healthy, in seconds.
@@ -22,6 +22,24 @@ pub(crate) enum Symptom {
     Hanging,
     /// The P95 is too high, in seconds.
     Slow { p95: f64, normal: f64 },
+}
+
+impl Symptom {
+    /// [Kind](Self::kind) of all symptoms in which requests are slow or time out.
+    pub(crate) const DELAY: &str = "Delay";
+
+    /// Returns whether requests are slow or time out.
+    pub(crate) fn is_delay(&self) -> bool {
+        !matches!(self, Self::Failures { cause, .. } if cause != cause::TIMEOUT)
+    }
+
+    /// Returns the name that symptoms with a common cause share. A delay shows as slow, hanging or failed requests, depending on its length.
+    pub(crate) fn kind(&self) -> &str {
+        match self {
+            Self::Failures { cause, .. } if !self.is_delay() => cause,
+            _ => Self::DELAY,
+        }
+    }
 }
 
 /// Adds a tick, whose requests are in `tally`. Only the built-in generator has the number of requests that were `due`.

@@ -109,6 +109,13 @@ pub(crate) struct Counted<'a> {
     pub is_last: bool,
 }
 
+impl Counted<'_> {
+    /// Hides the requests from the checks that select by time.
+    pub(crate) fn clear(&mut self) {
+        (self.results, self.ticks) = (LoadResults::default(), Vec::new());
+    }
+}
+
 /// Advances all loads, and completes the results of a finished section.
 pub(super) fn advance<'a>(plan: &'a Plan, status: &mut RunState, context: &mut Context<'_>) -> Vec<Counted<'a>> {
     context.loads = View::default();
@@ -248,16 +255,23 @@ fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepK
     find_step().unwrap_or((None, Demand::Stop))
 }
 
-/// Returns the start and the duration of an active step that pauses the loads.
-pub(crate) fn find_pause(plan: &Plan, status: &RunState) -> Option<(DateTime<Utc>, soak_api::Duration)> {
+/// Active step that pauses the loads.
+pub(crate) struct Pause {
+    pub since: DateTime<Utc>,
+    pub duration: soak_api::Duration,
+    /// Whether it is part of a repair, in which the pods aren't expected to rest.
+    pub is_repair: bool,
+}
+
+pub(crate) fn find_pause(plan: &Plan, status: &RunState) -> Option<Pause> {
     if status.loads.is_empty() {
         return None;
     }
     let section = status.current_section.as_ref()?;
     let phase = section.phases.last()?;
     phase.steps.iter().filter(|step| step.state == StepState::Active).find_map(|step| {
-        let action = &plan.step(section.section, &phase.name, &step.name)?.action;
-        if action.pauses_loads() { step.started_at.zip(action.pause()) } else { None }
+        let own = plan.step(section.section, &phase.name, &step.name).filter(|it| it.action.pauses_loads())?;
+        Some(Pause { since: step.started_at?, duration: own.action.pause()?, is_repair: own.repair.is_some() })
     })
 }
 

@@ -96,7 +96,8 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
         );
         return terminate_for(verdict::last_cause(status), status, Reason::InfrastructureError, &message, context);
     }
-    let is_complete = plan.cycles.is_some_and(|cycles| counts.completed >= cycles);
+    let is_complete = plan.cycles.is_some_and(|cycles| counts.completed >= cycles)
+        || status.after_repair.is_some_and(|it| it.ends_run);
     let is_expired = !is_complete
         && plan.duration.is_some_and(|duration| {
             let started = status.started_at.unwrap_or(context.now);

@@ -236,7 +236,11 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     if !status.validated && status.termination.is_none() {
         return validate(status, context);
     }
-    checks::add_recent(plan, &loads::advance(plan, status, context), status, context);
+    let mut counted = loads::advance(plan, status, context);
+    if phase::repair::has_left_system_broken(status) {
+        counted.iter_mut().for_each(loads::Counted::clear);
+    }
+    checks::add_recent(plan, &counted, status, context);
     checks::release::versions::advance(plan, status, context);
     if leaks::residues::advance(plan, status, context) {
         // The cycle of an adaptive fault can be the only one, so its end would be late.

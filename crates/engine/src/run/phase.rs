@@ -1,6 +1,7 @@
 //! Execution of a phase: groups of steps in order, with the timeout and retries of the phase.
 
 pub(crate) mod adaptive;
+pub(crate) mod repair;
 mod repetition;
 mod timeout;
 

@@ -149,6 +149,7 @@ fn advance_phases(
             suspended: status.suspended_at.is_some() || context.loads.are_resuming,
         };
         phase::advance(phase_plan, current, &mut status.tracked_objects, &section_context, context);
+        phase::repair::diagnose(phase_plan, current, status, context);
     }
     let Some(outcome) = current.outcome else { return };
     let finished_at = current.finished_at.unwrap_or(context.now);

@@ -5,6 +5,7 @@ mod residues;
 mod result;
 mod retry;
 mod stopping;
+mod trial;
 
 use std::borrow::Cow;
 
@@ -29,6 +30,7 @@ use stopping::{check_timeout, continue_stopping, finish_stopping, finish_unstart
 
 pub(crate) use retry::{failure_from_status, is_condition_met, record_failed_attempt, will_be_retried};
 
+pub(crate) use recovery::symptom_kinds;
 pub(crate) use result::output_bytes;
 
 pub(crate) use stopping::{cancel_retry, delays_timeout, stop};
@@ -228,24 +230,16 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     let unknown = StepObservation::Unknown;
     let observation = context.observations.steps.get(&key).unwrap_or(&unknown);
     let is_unready = matches!(observation, StepObservation::NotReady { .. });
-    match observation {
-        StepObservation::Finished(result) => {
-            let Some(completed) = recovery::complete(input, step, result.clone(), context) else {
-                context.request(Effect::ObserveStep(key));
-                return check_timeout(input, step, false, context);
-            };
-            let Some(completed) = residues::complete(input, step, completed, context) else {
-                return context.request(Effect::ObserveStep(key));
-            };
-            finish_attempt(input, step, completed, context);
-            if let Some((reason, message)) = result.skipped.as_deref()
-                && step.state == StepState::Succeeded
-            {
-                set_message(step, reason, message);
-                step.state = StepState::Skipped;
-            }
-            return;
+    if let Some(load) = plan.trial_load.as_ref().filter(|_| step.state == StepState::Active) {
+        if let Some(result) = trial::judge(load, step, observation, context) {
+            return finish_attempt(input, step, result, context);
         }
+        if matches!(observation, StepObservation::Finished(_)) {
+            return context.request(Effect::ObserveStep(key));
+        }
+    }
+    match observation {
+        StepObservation::Finished(result) => return complete(input, step, result, key, context),
         StepObservation::ResultUnknown if plan.action.behavior().start == StartBehavior::AtMostOnce => {
             return fail_with_unknown_result(input, step, context);
         }
@@ -310,6 +304,30 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     }
     let awaits_readiness = is_unready && plan.background && !step.ready;
     check_timeout(input, step, awaits_readiness, context);
+}
+
+/// Finishes an attempt whose action has ended, unless it still waits for a load or for samples.
+fn complete(
+    input: &StepInput<'_>,
+    step: &mut StepStatus,
+    result: &StepResult,
+    key: StepKey,
+    context: &mut Context<'_>,
+) {
+    let Some(completed) = recovery::complete(input, step, result.clone(), context) else {
+        context.request(Effect::ObserveStep(key));
+        return check_timeout(input, step, false, context);
+    };
+    let Some(completed) = residues::complete(input, step, completed, context) else {
+        return context.request(Effect::ObserveStep(key));
+    };
+    finish_attempt(input, step, completed, context);
+    if let Some((reason, message)) = result.skipped.as_deref()
+        && step.state == StepState::Succeeded
+    {
+        set_message(step, reason, message);
+        step.state = StepState::Skipped;
+    }
 }
 
 /// Updates a `load` step. Its load enforces the timeouts, because a suspension pauses them.

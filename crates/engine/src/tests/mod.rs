@@ -19,6 +19,7 @@ mod object_store;
 mod plans;
 mod properties;
 mod release;
+mod repairs;
 mod residues;
 mod setup;
 mod signals;

@@ -86,7 +86,7 @@ fn run(release: Value, edit: Edit, pods: Pods) -> RunState {
             let pod = |index| PodImage {
                 pod: format!("shop-{index}"),
                 image: image.into(),
-                digest: Some(digest.into()),
+                digest: digest.split(' ').cycle().nth(index).map(str::to_owned),
                 is_serving: true,
             };
             observation.images = (0..pods.counts[period]).map(pod).collect();
@@ -186,6 +186,7 @@ fn pods_must_prove_two_versions_in_comparable_phases() {
         (with([old, old, old]), RunPhase::Inconclusive, "pod shop-0 runs shop:1 in the phase new, as in the phase old"),
         (with([old, new, new]), RunPhase::Inconclusive, "runs shop:2 in the phase again"),
         (with([old, ("shop:1", "b"), old]), RunPhase::Inconclusive, "has moved, so pod shop-0 now runs b instead of a"),
+        (with([old, ("shop:2", "b c"), old]), RunPhase::Inconclusive, "shop:2 run different builds, b and c"),
         (Pods { counts: [2, 4, 2], ..PODS }, RunPhase::Inconclusive, "they had 2 to 4 pods"),
         (Pods { counts: [20, 19, 20], ..PODS }, RunPhase::Succeeded, ""),
         (Pods { counts: [0; 3], ..PODS }, RunPhase::Inconclusive, "has seen no running pod"),

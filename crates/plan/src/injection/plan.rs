@@ -180,6 +180,12 @@ impl InjectionPlan {
             }
             _ => (None, None),
         };
+        if matches!(&fault, Fault::PodKill(kill) if kill.one_by_one)
+            && recovery.as_ref().is_none_or(|it| it.object_ref.is_none())
+        {
+            let problem = "is required for podKill.oneByOne, because it shows when the next pod can stop";
+            return Err(PlanError::new("spec.recovery.objectRef", problem));
+        }
         Ok(Self {
             duration: match fault.lifetime() {
                 FaultLifetime::Instant => Duration::ZERO,

@@ -23,7 +23,21 @@ use soak_expr::{Condition, Expression, VariableNames, check_json};
 /// Fields of the variables that are the same in all monitors.
 const FIELDS: [(&str, &[&str]); 6] = [
     ("run", &["name", "namespace", "uid", "attempt"]),
-    ("pod", &["name", "phase", "ready", "ended", "restarts", "restarted", "oomKilled", "crashLoop", "reason"]),
+    (
+        "pod",
+        &[
+            "name",
+            "phase",
+            "ready",
+            "ended",
+            "restarts",
+            "restarted",
+            "oomKilled",
+            "crashLoop",
+            "unschedulable",
+            "reason",
+        ],
+    ),
     ("usage", &["name", "uid", "createdAt", "cpu", "memory", "memoryLimit", "disk", "restarts"]),
     ("resources", leaks::FIELDS),
     ("log", &["pod", "matches", "pattern"]),

@@ -71,6 +71,8 @@ fn applies(when: When, fault: &Value, target: &Value) -> bool {
         When::GroupsByZone => target["groupBy"] == "Zone",
         When::Deletes => fault["evict"] != true,
         When::Evicts => fault["evict"] == true,
+        When::ReplacesOneByOne => fault["oneByOne"] == true,
+        When::RespectsBudget => fault["withinBudget"] == true,
         When::Restores => fault["restore"] == true,
         When::RollsStatefulSet => target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template"),
         When::ListsPeers => uses_policy || has_outgoing_peers || !fault["peerSelector"].is_null(),

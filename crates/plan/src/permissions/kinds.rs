@@ -60,15 +60,29 @@ pub const fn for_step(kind: StepType) -> &'static [Rule] {
     }
 }
 
+const FIND: Rule = rule(LIST, On::Kind).when(When::Selects);
+const READ: Rule = rule(GET, On::Targets);
+const CHANGE: Rule = rule(PATCH, On::Targets);
+const REMOVE: Rule = rule(DELETE, On::Targets).checked(Check::Change);
+const EVICT: Rule = rule(CREATE, On::Targets).subresource("eviction").checked(Check::Change);
+const POD_KILL: &[Rule] = &[
+    FIND,
+    READ,
+    REMOVE.when(When::Deletes),
+    EVICT.when(When::Evicts),
+    rule(CREATE, On::Targets)
+        .subresource("eviction")
+        .when(When::ReplacesOneByOne)
+        .at_most(Optional("pods are deleted one at a time, without regard to their disruption budget")),
+    rule(LIST, On::Other(Resource::BUDGET))
+        .when(When::RespectsBudget)
+        .at_most(Optional("the fault affects only one pod")),
+];
+
 /// Returns the rules for a kind of fault.
 pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
-    const FIND: Rule = rule(LIST, On::Kind).when(When::Selects);
-    const READ: Rule = rule(GET, On::Targets);
-    const CHANGE: Rule = rule(PATCH, On::Targets);
-    const REMOVE: Rule = rule(DELETE, On::Targets).checked(Check::Change);
-    const EVICT: Rule = rule(CREATE, On::Targets).subresource("eviction").checked(Check::Change);
     match kind {
-        FaultType::PodKill => const { &[FIND, READ, REMOVE.when(When::Deletes), EVICT.when(When::Evicts)] },
+        FaultType::PodKill => POD_KILL,
         FaultType::Delete => {
             const {
                 &[

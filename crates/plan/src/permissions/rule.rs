@@ -59,6 +59,8 @@ impl Resource {
         Self { api_version: "v1", kind: "PersistentVolumeClaim", plural: "persistentvolumeclaims" };
     pub(super) const ENDPOINT_SLICE: Self =
         Self { api_version: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" };
+    pub(super) const BUDGET: Self =
+        Self { api_version: "policy/v1", kind: "PodDisruptionBudget", plural: "poddisruptionbudgets" };
     pub(super) const JOB: Self = Self { api_version: "batch/v1", kind: "Job", plural: "jobs" };
     pub(super) const NETWORK_POLICY: Self =
         Self { api_version: "networking.k8s.io/v1", kind: "NetworkPolicy", plural: "networkpolicies" };
@@ -82,6 +84,8 @@ pub enum When {
     GroupsByZone,
     Deletes,
     Evicts,
+    ReplacesOneByOne,
+    RespectsBudget,
     Restores,
     RollsStatefulSet,
     ListsPeers,

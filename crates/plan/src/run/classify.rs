@@ -60,9 +60,10 @@ pub fn is_outage(reason: &Reason) -> bool {
 }
 
 /// Reasons why a run is interrupted, or why a cycle has tested nothing.
-const INTERRUPTED: [Reason; 8] = [
+const INTERRUPTED: [Reason; 9] = [
     Reason::Inconclusive,
     Reason::BusyNode,
+    Reason::OutsideCause,
     Reason::NoEffect,
     Reason::Aborted,
     Reason::Deleted,

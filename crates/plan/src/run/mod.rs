@@ -282,7 +282,7 @@ impl Plan {
 
     /// Returns whether a run is complete without a step: it is only a repair, or the parameters alone rule it out.
     pub fn is_deselected(&self, step: &StepPlan) -> bool {
-        if step.repair == Some(RepairRole::Replacement) {
+        if step.repair.is_some_and(|role| role != RepairRole::Fault) {
             return true;
         }
         let mut constant = step.when.iter().filter(|when| when.references().all(|it| it.variable == "params"));

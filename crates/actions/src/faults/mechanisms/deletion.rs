@@ -124,14 +124,17 @@ pub(crate) async fn check_stopped(target: &ObjectClient, expected_uid: &str) -> 
 fn evaluate_deletion(title: &str, object: Option<&DynamicObject>, now: DateTime<Utc>) -> EntryObservation {
     let Some(object) = object else { return injected(String::new()) };
     let is_pod = object.types.as_ref().is_some_and(|types| types.api_version == "v1" && types.kind == "Pod");
-    let conditions = object.data["status"]["conditions"].as_array();
-    let is_ready = conditions.into_iter().flatten().any(|it| it["type"] == "Ready" && it["status"] == "True");
-    if !is_pod || !is_ready {
+    if !is_pod || !is_ready(object) {
         return injected(String::new());
     }
     let until = object.metadata.deletion_timestamp.as_ref();
     let until = until.and_then(|at| DateTime::from_timestamp(at.0.as_second(), 0)).unwrap_or(now);
     EntryObservation::Terminating { until, message: format!("{title} is terminating, but still ready") }
+}
+
+pub(crate) fn is_ready(pod: &DynamicObject) -> bool {
+    let mut conditions = pod.data["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
 }
 
 #[cfg(test)]

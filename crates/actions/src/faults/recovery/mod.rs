@@ -63,7 +63,7 @@ impl RecoveryWatch {
     }
 }
 
-async fn resolve(ctx: &FaultContext<'_>, resource: &ResourceRef) -> Result<ObjectClient, ApiFailure> {
+pub(super) async fn resolve(ctx: &FaultContext<'_>, resource: &ResourceRef) -> Result<ObjectClient, ApiFailure> {
     let reference = ObjectRef {
         api_version: resource.api_version.clone(),
         kind: resource.kind.clone(),

@@ -14,6 +14,7 @@ use crate::steps::{
         state::INSTALL_CONTAINER,
     },
 };
+use soak_api::spec::load::default_resources;
 use soak_api::{
     Reason,
     names::label,
@@ -193,11 +194,7 @@ fn sets_user(spec: &LoadSpec) -> bool {
 }
 
 pub(super) fn default_template(spec: &LoadSpec, operator_image: &str, selector: &Value, script_user: u32) -> Value {
-    let resources = |memory, max_cpu, max_memory| {
-        let default =
-            json!({"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": max_cpu, "memory": max_memory}});
-        spec.resources.clone().unwrap_or(default)
-    };
+    let resources = |is_script| spec.resources.clone().unwrap_or_else(|| default_resources(is_script));
     let container = |name: &str, image: &str, command: Value, resources: Value| {
         let security = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
         json!({"name": name, "image": image, "command": command, "resources": resources, "securityContext": security})
@@ -212,10 +209,10 @@ pub(super) fn default_template(spec: &LoadSpec, operator_image: &str, selector: 
             "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway",
             "labelSelector": {"matchLabels": selector},
         }],
-        "containers": [container("main", operator_image, command(PROGRAM), resources("32Mi", "1", "256Mi"))],
+        "containers": [container("main", operator_image, command(PROGRAM), resources(false))],
     });
     if let Some(script) = spec.script() {
-        let (program, resources) = (format!("{PROGRAM_DIRECTORY}{PROGRAM}"), resources("128Mi", "2", "1Gi"));
+        let (program, resources) = (format!("{PROGRAM_DIRECTORY}{PROGRAM}"), resources(true));
         pod["containers"][0] = container("main", &script.image, command(&program), resources.clone());
         pod["initContainers"] =
             json!([container(INSTALL_CONTAINER, operator_image, json!([PROGRAM, "install", program]), resources)]);

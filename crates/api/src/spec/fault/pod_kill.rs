@@ -1,4 +1,5 @@
 //! `podKill`: deletes pods.
+#![allow(clippy::struct_excessive_bools, reason = "they are independent fields of the spec")]
 
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,14 @@ pub struct PodKillFault {
     /// deletion ignores the budget.
     #[serde(default, skip_serializing_if = "is_false")]
     pub evict: bool,
+    /// Whether to replace the pods one at a time. Pods that aren't ready are deleted first, lowest ordinal first. Each ready pod is evicted
+    /// as soon as all others and `recovery.objectRef` are ready, or deleted if the service account can't evict pods.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub one_by_one: bool,
+    /// Whether to affect only as many of the selected pods as their `PodDisruptionBudget` allows at that moment, and at least one. Without a
+    /// budget, the fault affects one pod.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub within_budget: bool,
 }
 
 impl FaultSpec for PodKillFault {
@@ -32,6 +41,9 @@ impl FaultSpec for PodKillFault {
     fn problem(&self) -> Option<(&'static str, String)> {
         if self.force && self.evict {
             return Some(("force", "must not be set together with evict".into()));
+        }
+        if self.one_by_one && (self.force || self.evict) {
+            return Some(("oneByOne", "must not be set together with force or evict".into()));
         }
         (self.force && self.grace_period.is_some_and(|grace| !grace.is_zero()))
             .then(|| ("force", "must not be set together with gracePeriod".into()))

@@ -387,3 +387,9 @@ impl GeneratorKind {
         matches!(self, Self::K6 | Self::Locust)
     }
 }
+
+/// Returns the requests and limits of a worker whose load has no `resources`.
+pub fn default_resources(is_script: bool) -> serde_json::Value {
+    let (memory, max_cpu, max_memory) = if is_script { ("128Mi", "2", "1Gi") } else { ("32Mi", "1", "256Mi") };
+    serde_json::json!({"requests": {"cpu": "100m", "memory": memory}, "limits": {"cpu": max_cpu, "memory": max_memory}})
+}

@@ -3,6 +3,7 @@
 mod canary;
 mod completion;
 mod messages;
+mod one_by_one;
 mod plans;
 mod properties;
 mod world;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::repair;
 use crate::{Context, faults, verdict::checks::leaks::residues};
 use soak_api::{
     RunState,
@@ -23,7 +24,7 @@ const MAX_BURSTS: i64 = 22;
 /// Changes to the order of the steps of a phase. The numbers are positions in the phase.
 #[derive(Default)]
 pub(crate) struct Changes {
-    /// Faults that must not start.
+    /// Faults, and steps of their repairs, that must not start.
     pub(super) skipped: BTreeSet<usize>,
     /// Fault that has just ended, and that must occur again.
     pub(super) repeated: Option<usize>,
@@ -31,7 +32,7 @@ pub(crate) struct Changes {
 
 impl Changes {
     pub(crate) fn find(plan: &PhasePlan, phase: &PhaseStatus, status: &RunState, context: &Context<'_>) -> Self {
-        let mut changes = Self::default();
+        let mut changes = Self { skipped: repair::find_skipped(plan, phase).into_iter().collect(), repeated: None };
         let latest = phase.steps.iter().rposition(|step| step.state != StepState::Waiting || step.attempt > 0);
         for (index, (step_plan, step)) in plan.steps.iter().zip(&phase.steps).enumerate() {
             if !step_plan.is_adaptive && step_plan.repair != Some(RepairRole::Fault) {
@@ -77,7 +78,7 @@ pub(crate) fn settle(plan: &Plan, cycle: &SectionStatus, status: &mut RunState) 
 }
 
 /// Returns whether a container has ended during a step, and the node is not the cause.
-fn has_restart(step: &StepStatus, status: &RunState) -> bool {
+pub(super) fn has_restart(step: &StepStatus, status: &RunState) -> bool {
     let Some((from, until)) = step.started_at.zip(step.finished_at) else { return false };
     let mut restarts = status.monitors().iter().flat_map(|monitor| &monitor.restarts);
     restarts.any(|restart| (from..=until).contains(&restart.at) && !restart.is_node_busy)

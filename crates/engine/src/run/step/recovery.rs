@@ -14,11 +14,11 @@ use crate::{
 use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
-    spec::step::InjectStep,
+    spec::{phase::RepairStrategy, step::InjectStep},
 };
 use soak_plan::{
     StepResult,
-    run::{LoadRecovery, Trouble},
+    run::{LoadRecovery, RepairRole, Trouble},
 };
 
 /// Time by which the ticks of a load that sends can be late.
@@ -26,6 +26,9 @@ const TICK_DELAY: TimeDelta = TimeDelta::seconds(30);
 
 /// Output with the time for which a healthy load has waited for a target, until the result replaces it.
 const UNREADY_SECONDS: &str = "unreadySeconds";
+
+/// Maximum number of kinds of symptoms that a step keeps.
+const MAX_SYMPTOM_KINDS: usize = 4;
 
 type Outputs = BTreeMap<String, OutputValue>;
 
@@ -81,7 +84,7 @@ pub(super) fn complete(
     }
     let fault = StepFault::from_outputs(&result.outputs);
     let Some((recovery, fault)) = input.plan.load_recovery.as_ref().zip(fault) else { return Some(result) };
-    let period = period(recovery, fault, &result.outputs);
+    let period = period(input, recovery, fault, &result.outputs);
     let unready = result.outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
     let judgment = match (step.outputs.get(InjectStep::LOAD_RECOVERY), step.outputs.get(InjectStep::LOAD_SYMPTOM)) {
         (Some(OutputValue::Number(seconds)), _) => Judgment::Recovered(*seconds),
@@ -123,15 +126,20 @@ pub(super) fn complete(
             let message =
                 sentence::not_recovered(recovery, &fault, &result.outputs, period.until - period.from, &symptom);
             result.outputs.insert(InjectStep::LOAD_SYMPTOM.into(), OutputValue::Text(symptom));
-            result.outputs.extend(step.outputs.remove_entry(InjectStep::BUSY_NODE));
+            for name in [InjectStep::BUSY_NODE, InjectStep::SYMPTOM_KINDS] {
+                result.outputs.extend(step.outputs.remove_entry(name));
+            }
             result.failure = Some(Failure { reason: Reason::NotRecovered, message, ..Failure::default() });
         }
     }
     Some(result)
 }
 
-fn period(recovery: &LoadRecovery, fault: StepFault, outputs: &Outputs) -> Period {
-    let active = outputs.get(InjectStep::ACTIVE_SECONDS).and_then(OutputValue::as_number);
+fn period(input: &StepInput<'_>, recovery: &LoadRecovery, fault: StepFault, outputs: &Outputs) -> Period {
+    // The new pods of a careful repair have as much time as the old ones had, from when they are ready.
+    let is_control = input.plan.repair == Some(RepairRole::Replacement(RepairStrategy::Careful));
+    let end = if is_control { InjectStep::TIME_TO_RECOVER } else { InjectStep::ACTIVE_SECONDS };
+    let active = outputs.get(end).and_then(OutputValue::as_number);
     let active =
         active.and_then(|seconds| TimeDelta::from_std(std::time::Duration::try_from_secs_f64(seconds).ok()?).ok());
     let ended_at = fault.injected_at + active.unwrap_or_default().min(TimeDelta::days(365));
@@ -170,16 +178,39 @@ fn judge(
         }
         None => {}
     }
+    let symptom = health::find_symptom(health);
+    if let Some(symptom) = symptom.as_ref().filter(|_| health.judged_until >= from + window) {
+        note_symptom(step, symptom);
+    }
     if health.judged_until >= until + window {
-        let symptom = health::find_symptom(health);
         let delay = if let Some(Symptom::Slow { p95, .. }) = symptom { p95 } else { f64::INFINITY };
-        if context.overloads.explain(None, [from, until].into(), delay) {
+        let (overloads, time) = (&context.overloads, [from, until].into());
+        if overloads.explain(None, time, delay)
+            || symptom.as_ref().is_some_and(Symptom::is_delay) && overloads.excuses_delay(time)
+        {
             step.outputs.insert(InjectStep::BUSY_NODE.into(), OutputValue::Bool(true));
         }
         return Judgment::NotRecovered(sentence::symptom(symptom));
     }
     let silent_at = context.resumed_at().map_or(period.until, |at| at.max(period.until)) + TICK_DELAY;
     if context.has_reached(silent_at) { Judgment::Silent } else { Judgment::Waiting }
+}
+
+/// Returns the kinds of symptoms that the load of a step has had, the latest one last.
+pub(crate) fn symptom_kinds(step: &StepStatus) -> Vec<&str> {
+    match step.outputs.get(InjectStep::SYMPTOM_KINDS) {
+        Some(OutputValue::Text(kinds)) => kinds.split(',').collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn note_symptom(step: &mut StepStatus, symptom: &Symptom) {
+    let kind = symptom.kind();
+    let mut kinds = symptom_kinds(step);
+    kinds.retain(|known| *known != kind);
+    kinds.push(kind);
+    let latest = kinds[kinds.len().saturating_sub(MAX_SYMPTOM_KINDS)..].join(",");
+    step.outputs.insert(InjectStep::SYMPTOM_KINDS.into(), OutputValue::Text(latest));
 }
 
 /// Adds a shortfall, unless the injection has one that explains more.

@@ -65,7 +65,11 @@ fn settle(seconds: &mut BadSeconds, until: i64, overloads: &Overloads) {
         let end = second.saturating_mul(1_000);
         let time = [end.saturating_sub((delay.clamp(1.0, 600.0) * 1e3) as i64), end].into();
         seconds.all += 1;
-        seconds.starved += u64::from(delay > 0.0 && overloads.explain(None, time, delay));
+        if delay > 0.0 && overloads.explain(None, time, delay) {
+            seconds.starved += 1;
+        } else if delay > 0.0 && overloads.is_node_full(time) {
+            seconds.on_full_node += 1;
+        }
     }
 }
 
@@ -73,8 +77,9 @@ fn settle(seconds: &mut BadSeconds, until: i64, overloads: &Overloads) {
 pub(super) fn excuse(mut result: CheckResult, state: &ChecksState, overloads: &Overloads) -> CheckResult {
     let Some(mut seconds) = state.bad_seconds.get(&result.status.name).cloned() else { return result };
     settle(&mut seconds, i64::MAX, overloads);
-    if result.status.outcome == Outcome::Failed && 2 * seconds.starved > seconds.all {
-        let [starved, all] = [seconds.starved, seconds.all].map(soak_findings::words::count);
+    let excused = seconds.starved + if overloads.has_control() { seconds.on_full_node } else { 0 };
+    if result.status.outcome == Outcome::Failed && 2 * excused > seconds.all {
+        let [starved, all] = [excused, seconds.all].map(soak_findings::words::count);
         result.status.outcome = Outcome::Inconclusive;
         result.status.message =
             format!("{}; the node was overloaded in {starved} of {all} such seconds", result.status.message);

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::StepPlan;
+use super::{RepairRole, StepPlan};
 use crate::{PlanError, run::Plan};
 use soak_api::{
     Duration,
-    spec::fault::{ClientBehavior, ConnectionFault},
+    spec::{
+        fault::{ClientBehavior, ConnectionFault},
+        phase::RepairStrategy,
+    },
 };
 
 /// Common circuit breakers stay open for a minute.
@@ -110,10 +113,19 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
         })
     };
     let phases = plan.setup.iter_mut().chain(&mut plan.phases).chain(&mut plan.cleanup);
+    // The steps of a careful repair judge the load as the fault before them does.
+    let mut of_fault: Option<LoadRecovery> = None;
     for step in phases.flat_map(|phase| &mut phase.steps) {
+        if step.repair == Some(RepairRole::Trial) {
+            step.trial_load = of_fault.as_ref().map(|recovery| recovery.load.clone());
+        }
         let Some(mut template) = step.action.injection().cloned() else { continue };
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
+        if step.repair == Some(RepairRole::Replacement(RepairStrategy::Careful)) {
+            step.load_recovery = of_fault.take().map(|it| LoadRecovery { trouble: Trouble::Other, ..it });
+        }
+        of_fault.clone_from(&step.load_recovery);
         if let Some(recovery) = &step.load_recovery {
             find(&recovery.load, format!("{path}.recovery.load"))?;
         }

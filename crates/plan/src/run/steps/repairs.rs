@@ -1,27 +1,37 @@
-//! Steps that `onNotRecovered` adds to a phase. Each one replaces the targets of a fault from which a load has not recovered.
+//! Steps that `onNotRecovered` adds to a phase. They repair the system after a fault from which a load has not recovered.
 
 use serde_json::{Value, json};
 
 use super::{StepGroup, StepPlan, step::parse_step};
 use crate::{PlanError, run::references::KnownNames};
 use soak_api::{
-    Reason, StepBody,
-    spec::{phase::Repair, step::InjectStep},
+    Duration, Reason, StepBody,
+    spec::{
+        phase::{Repair, RepairStrategy},
+        step::{InjectStep, SleepStep, WaitStep},
+    },
 };
 
 /// Time within which the new pods must be ready.
 const TIMEOUT: &str = "10m";
+/// Time without requests in which queues drain and retries end.
+const PAUSE: Duration = Duration::from_secs(15);
+const IS_READY: &str = "ready(object)";
 
-/// Part that a step has in the repair of a system.
+/// Part that a step has in the repair of a system. A careful repair has one step for each, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepairRole {
     /// Fault whose failure fails the cycle, but doesn't end it.
     Fault,
-    /// Step that runs only if the load has not recovered from the fault before it.
-    Replacement,
+    /// Pause of the loads.
+    Pause,
+    /// Wait that shows whether the same pods serve normally after the pause.
+    Trial,
+    /// Step that replaces the targets of the fault.
+    Replacement(RepairStrategy),
 }
 
-/// Returns the steps and groups of a phase, with a replacement after each single fault that waits for a load. `path` is that of the field.
+/// Returns the steps and groups of a phase, with a repair after each single fault that waits for a load. `path` is that of the field.
 pub(super) fn add(
     repair: &Repair,
     (steps, groups): (Vec<StepPlan>, Vec<StepGroup>),
@@ -37,20 +47,18 @@ pub(super) fn add(
         if fault.background || fault.continue_on_failure || fault.item.is_some() {
             continue;
         }
-        let Some(template) = fault.action.injection().and_then(|template| replacement(template, repair)) else {
-            continue;
-        };
-        let body = StepBody {
-            when: Some(format!("steps[{:?}].reason == '{}'", fault.path, Reason::NotRecovered)),
-            inject: Some(InjectStep { cluster: fault.action.cluster().map(str::to_owned), template }.into()),
-            ..StepBody::default()
-        };
-        let step = parse_step(format!("{}/replace", fault.path), false, &body, path, names)?;
-        names.add_step(&step.path);
-        new_steps[first].continue_on_failure = true;
-        new_steps[first].repair = Some(RepairRole::Fault);
-        new_groups.push(StepGroup::single(new_steps.len(), false));
-        new_steps.push(StepPlan { repair: Some(RepairRole::Replacement), ..step });
+        let repair_steps = list_steps(fault, repair);
+        if !repair_steps.is_empty() {
+            new_steps[first].continue_on_failure = true;
+            new_steps[first].repair = Some(RepairRole::Fault);
+        }
+        for (name, role, body) in repair_steps {
+            let when = Some(format!("steps[{:?}].reason == '{}'", fault.path, Reason::NotRecovered));
+            let step = parse_step(format!("{}/{name}", fault.path), false, &StepBody { when, ..body }, path, names)?;
+            names.add_step(&step.path);
+            new_groups.push(StepGroup::single(new_steps.len(), false));
+            new_steps.push(StepPlan { repair: Some(role), ..step });
+        }
     }
     if new_steps.len() == steps.len() && !names.is_template() {
         return Err(PlanError::new(
@@ -61,6 +69,30 @@ pub(super) fn add(
     Ok((new_steps, new_groups))
 }
 
+/// Returns the name, the role and the action of each step that follows a fault.
+fn list_steps(fault: &StepPlan, repair: &Repair) -> Vec<(&'static str, RepairRole, StepBody)> {
+    let Some(template) = fault.action.injection().and_then(|template| replacement(template, repair)) else {
+        return Vec::new();
+    };
+    let (cluster, strategy) =
+        (fault.action.cluster().map(str::to_owned), repair.strategy.unwrap_or(RepairStrategy::AllAtOnce));
+    let mut steps = Vec::new();
+    if strategy == RepairStrategy::Careful {
+        let sleep = SleepStep { duration: PAUSE, pause_loads: true };
+        let wait = WaitStep {
+            cluster: cluster.clone(),
+            object_ref: repair.replace_pods_of.clone(),
+            success_condition: IS_READY.into(),
+            failure_condition: None,
+        };
+        steps.push(("pause", RepairRole::Pause, StepBody { sleep: Some(sleep.into()), ..StepBody::default() }));
+        steps.push(("resume", RepairRole::Trial, StepBody { wait: Some(wait.into()), ..StepBody::default() }));
+    }
+    let inject = Some(InjectStep { cluster, template }.into());
+    steps.push(("replace", RepairRole::Replacement(strategy), StepBody { inject, ..StepBody::default() }));
+    steps
+}
+
 /// Returns the template of the replacement for that of a fault, or `None` if the fault waits for no load or selects no pods.
 fn replacement(fault: &Value, repair: &Repair) -> Option<Value> {
     let (load, target) = (fault["recovery"].get("load")?, &fault["target"]);
@@ -69,7 +101,8 @@ fn replacement(fault: &Value, repair: &Repair) -> Option<Value> {
         return None;
     }
     let recovery = json!({
-        "load": load, "objectRef": repair.replace_pods_of, "successCondition": "ready(object)", "timeout": TIMEOUT,
+        "load": load, "objectRef": repair.replace_pods_of, "successCondition": IS_READY, "timeout": TIMEOUT,
     });
-    Some(json!({"target": target, "podKill": {}, "recovery": recovery}))
+    let kill = if repair.strategy == Some(RepairStrategy::Careful) { json!({"oneByOne": true}) } else { json!({}) };
+    Some(json!({"target": target, "podKill": kill, "recovery": recovery}))
 }

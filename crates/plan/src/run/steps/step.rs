@@ -88,6 +88,8 @@ pub struct StepPlan {
     pub residue_monitors: Vec<String>,
     /// Part of the step in `onNotRecovered` of its phase.
     pub repair: Option<super::RepairRole>,
+    /// Load whose health the trial of a careful repair judges.
+    pub trial_load: Option<String>,
     /// Whether the results of its fault decide how often it occurs.
     pub is_adaptive: bool,
     /// Steps of the loads whose requests the clients of its fault send.
@@ -411,6 +413,7 @@ pub(in crate::run) fn parse_step(
         load_recovery: None,
         residue_monitors: Vec::new(),
         repair: None,
+        trial_load: None,
         is_adaptive: false,
         client_loads: Vec::new(),
         path,

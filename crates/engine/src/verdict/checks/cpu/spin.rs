@@ -3,7 +3,10 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::running;
-use crate::Context;
+use crate::{
+    Context,
+    loads::{Pause, find_pause},
+};
 use soak_api::{
     MetricName, RunState,
     checkpoint::{CheckResult, CheckStatus, CpuSample, Evidence, IdleCpu, IdleState, MonitorStatus, Outcome},
@@ -32,7 +35,7 @@ const MIN_RECONNECTS: f64 = 10.0;
 
 /// Judges the containers at the end of a pause. Returns whether the pause must continue, because one is still busy.
 pub(crate) fn prolongs_pause(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) -> bool {
-    let Some((since, duration)) = crate::loads::find_pause(plan, status) else { return false };
+    let Some(Pause { since, duration, is_repair: false }) = find_pause(plan, status) else { return false };
     if context.now < since + duration.as_chrono() {
         return false;
     }

@@ -52,10 +52,13 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if let Some(phase) = phase
         && !serving.is_empty()
     {
-        let count = serving.len();
+        let (count, is_new) = (serving.len(), phase == release.phase);
         let known = versions.phases.entry(phase).or_insert(PhasePods { fewest: count, ..PhasePods::default() });
         (known.fewest, known.most) = (known.fewest.min(count), known.most.max(count));
         add_images(&mut known.images, &serving);
+        if let Some(message) = find_second_build(&known.images).filter(|_| is_new) {
+            return crate::terminate(status, Reason::Inconclusive, &message, context);
+        }
     }
     let old = old_images(release, versions);
     let is_full = versions.old_pods.len() >= MAX_OLD_PODS;
@@ -100,6 +103,16 @@ fn find_moved_tag(initial: &Images, PodImage { pod, image, digest, .. }: &PodIma
     (!known.contains(digest)).then(|| {
         format!("the tag of {image} has moved, so pod {pod} now runs {now} instead of {before}, and no rollback restores that; give each version its own tag or a digest")
     })
+}
+
+/// Returns a message if the pods of the release run more than one build under the same name.
+fn find_second_build(images: &Images) -> Option<String> {
+    let (image, digests) = images.iter().find(|(_, digests)| digests.len() > 1)?;
+    let builds: Vec<&str> = digests.iter().take(2).map(|digest| text::head(digest, SHORT_DIGEST)).collect();
+    Some(format!(
+        "the pods with {image} run different builds, {}, so the run can't say which one it has tested; give each build its own tag or a digest",
+        builds.join(" and ")
+    ))
 }
 
 /// Returns why a pod doesn't belong into a phase. The release needs other images than the old version, which must be the same each time.

@@ -1,0 +1,122 @@
+//! Careful repair after a missing recovery, which is also a control experiment.
+//!
+//! If a pause of the load is enough, the overload had sustained itself. Otherwise, the pods are replaced. If the new ones have the same
+//! symptom, the cause is outside of the pods. In all other cases, the pods are to blame.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::adaptive::has_restart;
+use crate::{Context, loads::health::Symptom, run::step::symptom_kinds};
+use soak_api::{
+    Reason, RunState,
+    checkpoint::{AfterRepair, Outcome, OutputValue, PhaseStatus, StepState, StepStatus},
+    findings::Diagnosis,
+    spec::step::InjectStep,
+};
+use soak_plan::run::{PhasePlan, RepairRole};
+
+/// Output of the trial that says whether the pods have served normally.
+pub(in crate::run) const IS_CURED: &str = "isCured";
+/// Time before the end of a step that shows whether the node is full.
+const RECENT: TimeDelta = TimeDelta::minutes(1);
+
+/// Returns the position of each fault that has a careful repair. Its pause, its trial and its replacement follow it.
+fn find_faults(plan: &PhasePlan) -> impl Iterator<Item = usize> {
+    let pauses = plan.steps.iter().enumerate().filter(|(_, step)| step.repair == Some(RepairRole::Pause));
+    pauses.filter_map(|(index, _)| index.checked_sub(1))
+}
+
+/// Returns the positions of the steps of careful repairs that must not start.
+pub(super) fn find_skipped(plan: &PhasePlan, phase: &PhaseStatus) -> Vec<usize> {
+    let mut skipped = Vec::new();
+    for index in find_faults(plan) {
+        let Some([fault, pause, _, _]) = phase.steps.get(index..index + 4) else { continue };
+        let is_open = Diagnosis::read(&fault.outputs) == Some(Diagnosis::Open);
+        // The end of dead connections cures any client, and on a full node a pause frees the CPU of a starved dependency.
+        let is_dead = plan.steps[index].load_recovery.as_ref().is_some_and(|it| it.trouble.lasts_until_recovery());
+        let pause_proves_nothing = is_dead || is_set(fault, InjectStep::FULL_NODE);
+        skipped.extend((!is_open || pause_proves_nothing).then_some(index + 1));
+        skipped.extend((pause.state != StepState::Succeeded).then_some(index + 2));
+        skipped.extend((!is_open).then_some(index + 3));
+    }
+    skipped
+}
+
+/// Opens the diagnosis of each fault that has just failed, and concludes those whose repair has ended.
+pub(crate) fn diagnose(plan: &PhasePlan, phase: &mut PhaseStatus, status: &mut RunState, context: &Context<'_>) {
+    for index in find_faults(plan) {
+        let Some([fault, pause, trial, replacement]) = phase.steps.get_mut(index..index + 4) else { continue };
+        if fault.state != StepState::Failed || fault.reason != Reason::NotRecovered {
+            continue;
+        }
+        match Diagnosis::read(&fault.outputs) {
+            None if pause.state == StepState::Waiting => open(fault, status, context),
+            Some(Diagnosis::Open) if is_set(trial, IS_CURED) => {
+                fault.outputs.remove(InjectStep::DIAGNOSIS);
+                // A container that has restarted is a new pod in all but its name.
+                if ![&*fault, pause, trial].into_iter().any(|step| has_restart(step, status)) {
+                    Diagnosis::Overload.write(&mut fault.outputs);
+                }
+            }
+            Some(Diagnosis::Open) if replacement.state == StepState::Succeeded => {
+                fault.outputs.remove(InjectStep::DIAGNOSIS);
+            }
+            Some(Diagnosis::Open) if replacement.state == StepState::Failed => {
+                conclude_failure(fault, replacement, status.after_repair.get_or_insert_default(), context);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn open(fault: &mut StepStatus, status: &RunState, context: &Context<'_>) {
+    // New pods have already been just as slow.
+    if status.after_repair.is_some_and(|it| it.excuses_full_node) && is_set(fault, InjectStep::BUSY_NODE) {
+        return;
+    }
+    Diagnosis::Open.write(&mut fault.outputs);
+    if was_node_full(fault.finished_at, context) {
+        fault.outputs.insert(InjectStep::FULL_NODE.into(), OutputValue::Bool(true));
+    }
+}
+
+/// Judges a replacement that has failed. It has symptoms only if its new pods became ready.
+fn conclude_failure(
+    fault: &mut StepStatus,
+    replacement: &mut StepStatus,
+    after: &mut AfterRepair,
+    context: &Context<'_>,
+) {
+    let symptom = symptom_kinds(fault).last().copied().filter(|kind| symptom_kinds(replacement).contains(kind));
+    let is_delay = symptom == Some(Symptom::DELAY);
+    if symptom.is_none() || !replacement.outputs.contains_key(InjectStep::LOAD_SYMPTOM) {
+        fault.outputs.remove(InjectStep::DIAGNOSIS);
+        Diagnosis::Unrepaired.write(&mut replacement.outputs);
+        after.ends_run = true;
+        return;
+    }
+    Diagnosis::Outside.write(&mut fault.outputs);
+    Diagnosis::Control.write(&mut replacement.outputs);
+    let is_node_full = is_set(fault, InjectStep::FULL_NODE) || was_node_full(replacement.finished_at, context);
+    if is_node_full {
+        fault.outputs.insert(InjectStep::BUSY_NODE.into(), OutputValue::Bool(true));
+        after.excuses_full_node = true;
+    }
+    // Only a delay on a full node stays excused, so any other symptom would be blamed on the next fault.
+    after.ends_run |= !(is_node_full && is_delay);
+}
+
+/// Returns whether the latest cycle has left a system that a repair couldn't help. Its requests then say nothing new.
+pub(crate) fn has_left_system_broken(status: &RunState) -> bool {
+    let phase = status.current_section.as_ref().and_then(|section| section.phases.last());
+    status.after_repair.is_some() && phase.is_none_or(|phase| phase.outcome == Some(Outcome::Failed))
+}
+
+fn was_node_full(until: Option<DateTime<Utc>>, context: &Context<'_>) -> bool {
+    let until = until.unwrap_or(context.now);
+    context.overloads.is_node_full([until - RECENT, until].map(|at| at.timestamp_millis()).into())
+}
+
+fn is_set(step: &StepStatus, output: &str) -> bool {
+    step.outputs.get(output) == Some(&OutputValue::Bool(true))
+}
