@@ -5,15 +5,15 @@ use std::{fmt::Debug, path::PathBuf, time::Duration};
 use futures::{Stream, TryStreamExt};
 use k8s_openapi::{NamespaceResourceScope, api::core::v1::Secret};
 use kube::{
-    Api, Client, Config, Resource, ResourceExt,
+    Api, Client, Resource, ResourceExt,
     api::{ApiResource, DynamicObject, ListParams, ObjectMeta, Patch, PatchParams},
-    config::{KubeConfigOptions, Kubeconfig},
+    config::Kubeconfig,
     runtime::{WatchStreamExt, watcher},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::{commands::arguments::ClusterOptions, output::print::warn};
+use crate::{commands::arguments::ClusterOptions, credentials, output::print::warn};
 use soak_api::{
     FailureInjection, ObjectStore, RunState, SoakRun, SoakRunSpec, SoakSchedule,
     names::label,
@@ -22,7 +22,6 @@ use soak_api::{
 };
 use soak_net::{
     cluster::{
-        client,
         error::{ApiFailure, classify},
         object::is_path_segment,
         pages::Pages,
@@ -124,20 +123,14 @@ pub struct Cluster {
 impl Cluster {
     /// Connects in the same way as kubectl: with the given file, `KUBECONFIG` or `~/.kube/config`.
     pub async fn connect(options: ClusterOptions) -> Result<Self, ClusterError> {
-        let ClusterOptions { kubeconfig, context, namespace, user } = options;
-        let options = KubeConfigOptions { context, ..KubeConfigOptions::default() };
-        let current = || kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok()?.current_context;
-        let context = options.context.clone().or_else(current);
-        let mut config = match kubeconfig {
-            Some(path) => Config::from_custom_kubeconfig(Kubeconfig::read_from(path)?, &options).await?,
-            None if options.context.is_some() => Config::from_kubeconfig(&options).await?,
-            None => Config::infer().await?,
-        };
-        config.auth_info.impersonate = user.or(config.auth_info.impersonate);
-        let is_default_namespace = namespace.is_none();
-        let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
-        let context = context.unwrap_or_else(|| config.cluster_url.to_string());
-        Ok(Self { is_default_namespace, context, ..Self::new(client::connect(config)?, &namespace) })
+        let config = credentials::read_config(&options).await?;
+        let kubeconfig = || options.kubeconfig.as_ref().map_or_else(Kubeconfig::read, Kubeconfig::read_from).ok();
+        let context = options.context.clone().or_else(|| kubeconfig()?.current_context).filter(|it| !it.is_empty());
+        let is_default_namespace = options.namespace.is_none();
+        let namespace = options.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
+        let name = context.clone().unwrap_or_else(|| config.cluster_url.to_string());
+        let client = credentials::connect(config, ClusterOptions { context, ..options })?;
+        Ok(Self { is_default_namespace, context: name, ..Self::new(client, &namespace) })
     }
 
     /// Returns a cluster for an existing client.

@@ -6,6 +6,7 @@ mod access;
 mod archive;
 mod cluster;
 pub mod commands;
+mod credentials;
 mod error;
 mod init;
 mod input;

@@ -22,15 +22,23 @@ struct Test {
 impl Test {
     fn start(namespace: &Namespace, name: &str, arguments: &[&str]) -> Self {
         let errors = directory(namespace).join(format!("{name}.log"));
-        let mut command = Command::new(plugin_path());
-        command.arg("test").args(arguments).args(["--namespace", &namespace.name, "--kubeconfig"]).arg(kubeconfig());
+        // The tests themselves can run under `nohup`.
+        let mut command = Command::new("env");
+        command
+            .arg("--default-signal=HUP")
+            .arg(plugin_path())
+            .arg("test")
+            .args(arguments)
+            .args(["--namespace", &namespace.name, "--kubeconfig"])
+            .arg(kubeconfig());
         command.arg("--report").arg(directory(namespace).join(name)).current_dir("/");
         let process = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&errors).unwrap()).spawn();
         Self { process: process.unwrap(), errors }
     }
 
+    /// Closes its terminal.
     fn interrupt(&self) {
-        assert!(Command::new("kill").arg(self.process.id().to_string()).status().unwrap().success());
+        assert!(Command::new("kill").arg("-HUP").arg(self.process.id().to_string()).status().unwrap().success());
     }
 
     /// Checks the exit code, and that the standard error has a text. Returns the last line.

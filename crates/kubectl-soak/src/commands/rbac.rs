@@ -1,6 +1,6 @@
 //! Commands that print manifests: the roles for a file, and a new soak with its roles.
 
-use std::process::ExitCode;
+use std::{collections::BTreeSet, process::ExitCode};
 
 use kube::Api;
 
@@ -18,6 +18,8 @@ use crate::{
     output::print::{print, warn},
 };
 use soak_api::SoakTemplate;
+use soak_net::cluster::access::missing_permissions;
+use soak_plan::permissions::{Necessity, Requirement};
 
 /// Prints the service accounts and roles that the objects in files need.
 pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Result<ExitCode, CliError> {
@@ -28,7 +30,9 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
     let cluster = Cluster::connect(connection).await.ok();
     let namespace = namespace.or_else(|| Some(cluster.as_ref()?.namespace().to_owned()));
     let namespace = namespace.unwrap_or_else(|| Target::default().namespace);
-    print(&roles(&manifests, cluster.as_ref(), &Target { namespace, service_account, parameters: set }).await?)?;
+    let target = Target { namespace, service_account, parameters: set };
+    let (accounts, kinds) = read_accounts(&manifests, cluster.as_ref(), &target).await?;
+    print(&access::render(&accounts, &kinds))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -46,9 +50,16 @@ pub(super) async fn generate(
     shape: &init::Shape,
     operator_arguments: &[String],
 ) -> Result<Generated, CliError> {
-    let workload = init::Workload::read(cluster, workload, shape, operator_arguments).await?;
+    let workload = Box::pin(init::Workload::read(cluster, workload, shape, operator_arguments)).await?;
     let soak = init::Soak::new(&workload, shape)?;
-    let roles = roles(&manifest::parse("the soak", &soak.manifest)?, Some(cluster), &Target::default()).await?;
+    let manifests = manifest::parse("the soak", &soak.manifest)?;
+    let (mut accounts, kinds) = read_accounts(&manifests, Some(cluster), &Target::default()).await?;
+    if shape.test.is_some() {
+        for account in &mut accounts {
+            drop_ungrantable(cluster, account, &kinds).await;
+        }
+    }
+    let roles = access::render(&accounts, &kinds);
     if roles.contains("nodes/proxy") {
         warn(format_args!(
             "warning: without ephemeral containers and metrics-server, the leak check needs the far-reaching permission nodes/proxy"
@@ -67,7 +78,21 @@ pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<Exi
     Ok(ExitCode::SUCCESS)
 }
 
-async fn roles(manifests: &[Manifest], cluster: Option<&Cluster>, target: &Target) -> Result<String, CliError> {
+/// Removes the optional requirements that the user doesn't meet. Users can grant only the permissions that they have.
+async fn drop_ungrantable(cluster: &Cluster, account: &mut Account, kinds: &Kinds) {
+    let is_optional = |it: &Requirement| matches!(it.necessity, Necessity::Optional(_));
+    let permissions = |it: &Requirement| kinds.permissions(it, &account.namespace);
+    let known = &mut account.requirements.known;
+    let optional: BTreeSet<_> = known.iter().filter(|it| is_optional(it)).flat_map(permissions).collect();
+    let missing = missing_permissions(&cluster.client(), &Vec::from_iter(optional)).await.unwrap_or_default();
+    known.retain(|it| !is_optional(it) || permissions(it).iter().all(|permission| !missing.contains(permission)));
+}
+
+async fn read_accounts(
+    manifests: &[Manifest],
+    cluster: Option<&Cluster>,
+    target: &Target,
+) -> Result<(Vec<Account>, Kinds), CliError> {
     let mut templates = runs::templates(manifests);
     if let Some(cluster) = cluster {
         add_templates(cluster, manifests, &mut templates).await?;
@@ -78,7 +103,7 @@ async fn roles(manifests: &[Manifest], cluster: Option<&Cluster>, target: &Targe
         Some(cluster) => Kinds::discover(&cluster.client(), requirements).await,
         None => Kinds::default(),
     };
-    Ok(access::render(&accounts, &kinds))
+    Ok((accounts, kinds))
 }
 
 /// Returns the accounts of all objects. The runs in the files say more about a template than its defaults do.

@@ -3,6 +3,8 @@
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use futures::StreamExt;
+use kube::runtime::watcher;
+use tokio::time::Instant;
 
 use super::news::News;
 use crate::{
@@ -18,6 +20,8 @@ use soak_api::{
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+/// Time for which the command waits for new credentials. In a pipeline, none will come.
+const LOGIN_TIME: Duration = Duration::from_mins(2);
 
 /// Waits until a run has finished, and prints a line for each change of its progress. Faults and findings go to standard error. Returns the finished run.
 pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRun, CliError> {
@@ -54,9 +58,22 @@ pub async fn follow(
     // The watch below retries all errors, also those of a wrong name or missing permissions.
     let mut run = cluster.get_run(name).await?;
     let mut runs = pin!(cluster.watch_run(name));
+    let mut rejected_since = None;
     loop {
         match tokio::time::timeout(REFRESH_INTERVAL, runs.next()).await {
-            Ok(Some(Ok(Some(changed)))) => run = changed,
+            Ok(Some(Ok(Some(changed)))) => (run, rejected_since) = (changed, None),
+            Ok(Some(Err(error))) if is_unauthorized(&error) => {
+                if rejected_since.is_none() {
+                    warn(format_args!("warning: the cluster rejects your credentials; to continue, log in again"));
+                }
+                if rejected_since.get_or_insert_with(Instant::now).elapsed() > LOGIN_TIME {
+                    return Err(CliError::NotReady {
+                        problem: format!("your credentials have expired, and the run {name} continues"),
+                        fix: format!("log in again, and then use kubectl soak wait {name} -n {}", cluster.namespace()),
+                    });
+                }
+                continue;
+            }
             Ok(Some(Ok(None)) | None) => return Err(cluster.not_found("soakruns", name).into()),
             Ok(Some(Err(error))) => {
                 warn(format_args!("warning: failed to watch the run; retrying: {error}"));
@@ -73,6 +90,17 @@ pub async fn follow(
         if finished.is_some() {
             return Ok(run);
         }
+    }
+}
+
+fn is_unauthorized(error: &watcher::Error) -> bool {
+    use watcher::Error::{InitialListFailed, WatchError, WatchFailed, WatchStartFailed};
+    match error {
+        InitialListFailed(kube::Error::Api(status))
+        | WatchStartFailed(kube::Error::Api(status))
+        | WatchFailed(kube::Error::Api(status))
+        | WatchError(status) => status.code == 401,
+        _ => false,
     }
 }
 
@@ -140,6 +168,20 @@ mod tests {
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
         let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap().status.unwrap();
         assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: No verdict: : ");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn wait_ends_if_credentials_stay_expired() {
+        let serve = |request: Request<Body>| {
+            let (code, body) = match request.uri().query() {
+                None | Some("") => (200, json!({"metadata": {"name": "nightly"}, "spec": {}})),
+                Some(_) => (401, json!({"kind": "Status", "status": "Failure", "code": 401})),
+            };
+            std::future::ready(Response::builder().status(code).body(Body::from(body.to_string().into_bytes())))
+        };
+        let cluster = Cluster::new(Client::new(tower::service_fn(serve), "team"), "team");
+        let error = wait(&cluster, "nightly", Some(Duration::from_hours(1))).await.unwrap_err().to_string();
+        assert!(error.contains("expired") && error.contains("kubectl soak wait nightly -n team"), "{error}");
     }
 
     #[tokio::test]

@@ -10,8 +10,30 @@ use super::{
 /// Words in the names of containers that only support another one.
 const HELPERS: [&str; 9] =
     ["configreloader", "fluentbit", "logger", "logs", "reload", "reloader", "sc", "sidecar", "watcher"];
+/// Words in the names and images of containers that work next to a web server, but get no requests from it.
+const BYSTANDERS: [&str; 14] = [
+    "agent",
+    "backup",
+    "certbot",
+    "collector",
+    "cron",
+    "filebeat",
+    "fluent",
+    "fluentd",
+    "git",
+    "memcached",
+    "promtail",
+    "redis",
+    "sync",
+    "vector",
+];
+/// Words in the names, images and commands of servers that run an application behind a web server.
+const APPLICATION_SERVERS: [&str; 10] =
+    ["daphne", "fpm", "gunicorn", "passenger", "php", "puma", "tomcat", "unicorn", "uvicorn", "uwsgi"];
 /// Words in the names of containers that forward the requests of clients to the application.
 const PROXIES: [&str; 8] = ["caddy", "envoy", "gateway", "haproxy", "nginx", "proxy", "traefik", "varnish"];
+/// Names of the images of web servers.
+const WEB_SERVERS: [&str; 7] = ["caddy", "envoy", "haproxy", "httpd", "nginx", "nginx-unprivileged", "openresty"];
 
 /// Returns the name of the container that the options select, if they do.
 pub(super) fn select(workload: &Workload, shape: &Shape) -> Result<Option<String>, String> {
@@ -40,23 +62,60 @@ fn repository(image: &str) -> &str {
 }
 
 /// Returns the container of the application: the default one of kubectl, or the one that serves the clients of a Service, or the one with
-/// the name of the application. A proxy in front of that one doesn't count as serving.
+/// the name of the application. If a proxy serves the clients, it is the container behind that proxy.
 pub(super) fn find_main<'a>(
     workload: &Workload,
-    candidates: impl Iterator<Item = &'a Container>,
+    candidates: impl Iterator<Item = &'a Container> + Clone,
 ) -> Option<&'a Container> {
     let metadata = workload.pods.template.metadata.as_ref();
     let annotation = |key| metadata?.annotations.as_ref()?.get(key);
     let label = |key| metadata?.labels.as_ref()?.get(key);
+    let default = annotation("kubectl.kubernetes.io/default-container");
+    if let Some(container) = candidates.clone().find(|container| Some(&container.name) == default) {
+        return Some(container);
+    }
     let names = [Some(&workload.name), label("app.kubernetes.io/name"), label("app")];
-    candidates.min_by_key(|container| {
-        let is_default = annotation("kubectl.kubernetes.io/default-container") == Some(&container.name);
-        let name_rank = names.iter().position(|name| *name == Some(&container.name));
-        let is_helper = name_rank.is_none() && is_helper(workload, container);
+    let name_rank = |container: &Container| names.iter().position(|name| *name == Some(&container.name));
+    let is_helper = |container: &Container| name_rank(container).is_none() && is_helper(workload, container);
+    let is_proxy = |container: &Container| {
+        name_rank(container).is_none() && has_word(workload, container, &PROXIES)
+            || WEB_SERVERS.contains(&image_name(container))
+    };
+    let front = candidates.clone().min_by_key(|container| {
         let serves = ports::serves_clients(workload, container);
-        let is_proxy = name_rank.is_none() && has_word(workload, container, &PROXIES);
-        (!is_default, is_helper, !serves || is_proxy, name_rank.unwrap_or(names.len()), !serves)
-    })
+        (is_helper(container), !serves || is_proxy(container), name_rank(container).unwrap_or(names.len()), !serves)
+    })?;
+    if !is_proxy(front) {
+        return Some(front);
+    }
+    // A workload with the name of its proxy is that proxy, unless it also has a server for applications.
+    let can_be_behind = |container: &&Container| {
+        let is_bystander = [container.name.as_str(), image_name(container)]
+            .into_iter()
+            .flat_map(words)
+            .any(|it| BYSTANDERS.contains(&&*it));
+        let is_other = name_rank(front).is_none() && !is_bystander && !is_proxy(container);
+        container.name != front.name
+            && !is_helper(container)
+            && (is_application_server(container) && !is_bystander || is_other)
+    };
+    let behind = candidates
+        .filter(can_be_behind)
+        .min_by_key(|it| (!is_application_server(it), it.ports.iter().all(Vec::is_empty)));
+    behind.or(Some(front))
+}
+
+/// Returns the last part of the repository of a container's image.
+fn image_name(container: &Container) -> &str {
+    repository(container.image.as_deref().unwrap_or_default()).rsplit('/').next().unwrap_or_default()
+}
+
+fn is_application_server(container: &Container) -> bool {
+    let command = container.command.iter().chain(&container.args).flatten();
+    let ports = container.ports.iter().flatten().filter_map(|port| port.name.as_ref());
+    let mut all =
+        [&container.name].into_iter().chain(&container.image).chain(command).chain(ports).flat_map(|it| words(it));
+    all.any(|word| APPLICATION_SERVERS.contains(&&*word))
 }
 
 pub(super) fn is_helper(workload: &Workload, container: &Container) -> bool {
@@ -98,6 +157,11 @@ mod tests {
             (&[("sync", "sync", None), ("server", "a", Some(9_090))][..], "server"),
             (&[("config-reload", "reloader", None), ("server", "a", None)], "server"),
             (&[("nginx", "nginx", Some(9_090)), ("shop", "php", Some(9_000))], "shop"),
+            (&[("nginx", "nginx", Some(9_090)), ("php", "storefront", Some(9_000))], "php"),
+            (&[("web", "library/nginx", Some(9_090)), ("cache", "redis", Some(6_379)), ("api", "api", None)], "api"),
+            (&[("shop", "nginx", Some(9_090)), ("other", "other", None), ("backend", "uwsgi", None)], "backend"),
+            (&[("shop", "nginx", Some(9_090)), ("other", "other", None)], "shop"),
+            (&[("nginx", "nginx", Some(9_090)), ("content", "git-sync", None)], "nginx"),
             (&[("cron", "cron", None), ("nginx", "nginx", Some(9_090))], "nginx"),
         ] {
             let workload = with_containers(&ports, containers);

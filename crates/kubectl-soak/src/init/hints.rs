@@ -1,8 +1,9 @@
 //! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
 
 use super::{
-    Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, faults, inspection, release::Release,
-    traffic::Request,
+    Design, MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS, Timetable, faults, inspection,
+    release::Release,
+    traffic::{Request, Traffic},
 };
 use soak_api::gitops::Tool;
 use soak_findings::words;
@@ -28,6 +29,12 @@ impl Design<'_> {
                 "That path tests little of the application. Name the requests of your users with --path or --openapi."
                     .into(),
             );
+        }
+        let requests = self.traffic.as_ref().ok().and_then(Traffic::http_requests);
+        for name in requests.into_iter().flat_map(|requests| &requests.unfilled) {
+            lines.push(format!(
+                "Warning: the load sends {{{name}}} with its braces. Give it values, as with --parameter {name}=1..100."
+            ));
         }
         lines.extend(
             self.outage()
@@ -74,11 +81,6 @@ impl Design<'_> {
             lines.push(format!(
                 "These have the old image, so they all get the new one, and their migrations really run: {}.",
                 all.join(", ")
-            ));
-        }
-        if release.can_move {
-            lines.push(format!(
-                "Warning: new pods pull {old_image} again. If that tag has moved, the first restart deploys what it names now, and the run ends without a verdict."
             ));
         }
         if self.shape.schedule.is_some() {
@@ -128,8 +130,23 @@ impl Design<'_> {
                     .into(),
             );
         }
-        lines.extend(self.faults.omitted.iter().map(|part| format!("The soak doesn't test {part}.")));
+        let creates_pods = self.faults.replaces_pods() || !self.faults.repeated.is_empty() || self.release.is_some();
+        for image in self.workload.moving_images().into_iter().filter(|_| creates_pods) {
+            let is_old = self.release.as_ref().is_some_and(|release| release.old_image == image);
+            let effect = if is_old { ", and the run ends without a verdict" } else { "" };
+            lines.push(format!(
+                "Warning: new pods pull {image} again. If that tag has moved, the first restart deploys what it names now{effect}."
+            ));
+        }
+        let parts = self.faults.omitted.iter().cloned().chain(self.untested_parts());
+        lines.extend(parts.map(|part| format!("The soak doesn't test {part}.")));
         lines
+    }
+
+    /// Returns the method and the path of each request that the user has chosen.
+    fn operations(&self) -> Vec<&str> {
+        let requests = self.traffic.iter().filter_map(Traffic::http_requests).flat_map(|requests| &requests.all);
+        requests.map(|request| request.title.as_str()).filter(|title| !title.is_empty()).collect()
     }
 
     /// Says all that a soak which starts now does to the workload.
@@ -139,7 +156,12 @@ impl Design<'_> {
         if self.script.is_some() {
             actions.push("runs your script".to_owned());
         } else if self.has_load() {
-            actions.push(format!("sends {} requests per second", self.rate));
+            let titles = self.operations();
+            let list = if titles.is_empty() { String::new() } else { format!(": {}", titles.join(", ")) };
+            actions.push(format!("sends {} requests per second{list}", self.rate));
+        }
+        if let Some(name) = self.traffic.as_ref().ok().and_then(Traffic::own_service) {
+            actions.push(format!("creates the Service {name} for that time, which selects only these pods"));
         }
         if workload.inspection_obstacle.is_none() {
             actions.push("inspects the pods, with a signal to a JVM or Node.js".into());
@@ -147,6 +169,7 @@ impl Design<'_> {
         if !faults.repeated.is_empty() {
             actions
                 .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
+            actions.push("replaces pods that don't recover from a fault, one at a time".into());
         }
         if self.release.is_some() {
             actions.push("replaces all pods three times".into());
@@ -155,7 +178,10 @@ impl Design<'_> {
             actions.push("restarts all pods".into());
         }
         if faults.kills {
-            actions.push(format!("deletes {}", words::counted(workload.killed_pods(), "pod")));
+            actions.push(match workload.killed_pods() {
+                1 => "deletes 1 pod".into(),
+                pods => format!("deletes up to {pods} pods at once, if their disruption budget allows it then"),
+            });
         }
         let container =
             workload.container().map(|it| format!("{}, {}", it.name, it.image.as_deref().unwrap_or_default()));

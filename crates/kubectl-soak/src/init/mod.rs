@@ -8,9 +8,11 @@ mod dependencies;
 mod faults;
 mod hints;
 mod inspection;
+mod neighbors;
 mod openapi;
 mod options;
 mod ports;
+mod quota;
 mod release;
 mod render;
 mod requests;
@@ -24,9 +26,13 @@ mod workload;
 
 use crate::{error::CliError, report::ReportError};
 use faults::{Faults, Selection};
+use ports::NoPort;
 use release::Release;
 use script::Script;
-use soak_api::{spec::criteria::MAX_ACCEPTED_CHANGES, text};
+use soak_api::{
+    spec::{criteria::MAX_ACCEPTED_CHANGES, load::MAX_CONNECTION_RATE},
+    text,
+};
 use soak_plan::schedule::CronSchedule;
 use timetable::Timetable;
 use traffic::Traffic;
@@ -38,6 +44,8 @@ pub use workload::{Workload, WorkloadRef};
 const RATE_PER_REPLICA: u32 = 50;
 /// The same for connections without requests. Real clients of databases and queues keep their connections.
 const CONNECTIONS_PER_REPLICA: u32 = 5;
+/// Number of requests per second that one worker sends over connections that it keeps.
+const RATE_PER_WORKER: u32 = 2_000;
 /// Number of replicas beyond which the default rate doesn't grow.
 const MAX_LOADED_REPLICAS: u64 = 4;
 /// Number of replicas above which a `podUsage` monitor can't cover all pods during a restart.
@@ -80,7 +88,13 @@ struct Design<'a> {
 impl Soak {
     pub fn new(workload: &Workload, shape: &Shape) -> Result<Self, CliError> {
         let design = Design::new(workload, shape).map_err(CliError::InvalidWorkload)?;
+        let shortages = quota::find_shortages(&design);
+        if shape.test.is_some() && !shortages.is_empty() {
+            let problem = format!("{}; raise the quota, or make room in it", shortages.join(", and "));
+            return Err(CliError::InvalidWorkload(problem));
+        }
         let parts = [
+            shortages.iter().map(|shortage| format!("Warning: {shortage}.")).collect(),
             weaknesses::find(&design),
             design.describe(),
             design.describe_omissions(),
@@ -114,20 +128,23 @@ impl<'a> Design<'a> {
                 workload.kind, workload.name
             ));
         }
+        let suffix = shape.test.as_ref().map(|test| format!("-{}", test.suffix)).unwrap_or_default();
+        let name = text::head(&workload.name, MAX_NAME - suffix.len()).replace('.', "-");
+        let name = format!("{}{suffix}", name.trim_end_matches('-'));
         let traffic = match ports::choose(workload, shape) {
             Err(problem) if shape.port.is_some() => return Err(format!("--port: {problem}")),
             Err(problem) if !shape.path.is_empty() => return Err(format!("--path: {problem}")),
             Err(problem) if shape.openapi.is_some() => return Err(format!("--openapi: {problem}")),
             _ if shape.rate == Some(0) => Err("--rate is 0".into()),
-            Err(problem) => Err(problem),
-            Ok(port) => Ok(Traffic::new(&port, shape, workload.description.as_ref())?),
+            Err(problem @ NoPort::Ambiguous(_)) if shape.new_image.is_some() && !shape.has_script() => {
+                return Err(format!("--new-image: {problem}, or test the release without a load with --rate 0"));
+            }
+            Err(problem) => Err(problem.to_string()),
+            Ok(port) => Ok(Traffic::new(workload, &port, shape, &name)?),
         };
         let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = shape.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
-        let suffix = shape.test.as_ref().map(|test| format!("-{}", test.suffix)).unwrap_or_default();
-        let name = text::head(&workload.name, MAX_NAME - suffix.len()).replace('.', "-");
-        let name = format!("{}{suffix}", name.trim_end_matches('-'));
         for (option, values) in [("--ignore", &shape.ignore), ("--ignore-log", &shape.ignore_log)] {
             if values.len() > MAX_IGNORED || values.iter().any(|value| value.len() > MAX_IGNORED_BYTES) {
                 return Err(format!(
@@ -157,6 +174,37 @@ impl<'a> Design<'a> {
 
     const fn has_load(&self) -> bool {
         self.traffic.is_ok() || self.script.is_some()
+    }
+
+    fn workers(&self) -> u32 {
+        match &self.traffic {
+            _ if self.script.is_some() => 1,
+            Ok(traffic) => self.rate.div_ceil(if traffic.is_tcp() { MAX_CONNECTION_RATE } else { RATE_PER_WORKER }),
+            Err(_) => 0,
+        }
+    }
+
+    /// Returns the parts of the workload that the soak doesn't test, each with the reason. They follow "doesn't test".
+    fn untested_parts(&self) -> Vec<String> {
+        let mut parts = Vec::new();
+        if let Ok(Traffic { neighbor: Some(pod), address, .. }) = &self.traffic {
+            parts.push(format!(
+                "whether the responses come from this workload (because {address} also sends requests to pods such as {pod})"
+            ));
+        }
+        if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.script) {
+            parts.push(format!("the responses of the release (because {cause})"));
+        }
+        let others = self.workload.other_containers();
+        if let Some(main) = self.workload.container().filter(|_| !others.is_empty()) {
+            let noun = if others.len() == 1 { "container" } else { "containers" };
+            parts.push(format!(
+                "leaks and logs of the {noun} {} (because only {} is inspected; --container selects another)",
+                others.join(", "),
+                main.name
+            ));
+        }
+        parts
     }
 
     /// Returns why even a flawless program loses requests while its pods are replaced.

@@ -6,12 +6,14 @@ use super::{
     credentials::{SecretHeader, SecretKey},
     faults::Selection,
     openapi::{Method, Pattern},
+    requests::{Varying, find_placeholders},
     script::{Script, Tool},
 };
 use soak_api::{Duration, spec::load::MAX_RATE};
 
 /// Options that adapt the soak.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[command(group = clap::ArgGroup::new("requests").multiple(true))]
 pub struct Shape {
     /// Duration of the run. A longer run finds slower leaks, and repeats the faults more often. All faults need 8m, which is the default of test.
     /// For init, it defaults to 5m, and to about 16m with --faults all. With --new-image, it defaults to about 10m.
@@ -38,11 +40,11 @@ pub struct Shape {
     pub port: Option<String>,
     /// Path that the load gets with HTTP. Can be repeated. Each request replaces `{uuid}` with a random UUID, and `n` in braces with a new
     /// number. Defaults to the path of a probe of the port.
-    #[arg(long, conflicts_with = "script")]
+    #[arg(long, conflicts_with = "script", group = "requests")]
     pub path: Vec<String>,
     /// Description of the API whose operations the load sends: a file, or a path of the service such as /openapi.json. It can have the
     /// version 2.0, 3.0, 3.1 or 3.2, as JSON or YAML.
-    #[arg(long, value_name = "FILE|PATH", conflicts_with = "script")]
+    #[arg(long, value_name = "FILE|PATH", conflicts_with = "script", group = "requests")]
     pub openapi: Option<String>,
     /// Methods of the operations that the load sends, separated by commas. Defaults to GET,HEAD.
     #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
@@ -57,8 +59,9 @@ pub struct Shape {
     /// Start of the paths of all operations, such as /api/v1. Defaults to that in the description.
     #[arg(long, value_name = "PATH", requires = "openapi")]
     pub base_path: Option<String>,
-    /// Value of a parameter of the operations, such as realm=master. Can be repeated, and several values of one name take turns.
-    #[arg(long, value_name = "NAME=VALUE", requires = "openapi", value_parser = parse_parameter)]
+    /// Value of a parameter of the paths or operations, such as realm=master, or a range such as id=1..100. Can be repeated, and several
+    /// values of one name take turns.
+    #[arg(long, value_name = "NAME=VALUE", requires = "requests", value_parser = parse_parameter)]
     pub parameter: Vec<(String, String)>,
     /// Key of a Secret with a bearer token for the requests of the load.
     #[arg(long, value_name = "SECRET/KEY", conflicts_with = "script")]
@@ -106,6 +109,12 @@ fn parse_parameter(text: &str) -> Result<(String, String), &'static str> {
     }
 }
 
+/// Returns both ends of a range such as `1..100`, which includes them.
+fn parse_range(text: &str) -> Option<(i64, i64)> {
+    let (min, max) = text.split_once("..")?;
+    Some((min.parse().ok()?, max.parse().ok()?)).filter(|(min, max)| min <= max)
+}
+
 fn parse_pattern(text: &str) -> Result<String, String> {
     match regex::Regex::new(text) {
         Ok(pattern) if pattern.is_match("") => Err("must not match every line".into()),
@@ -118,6 +127,26 @@ impl Shape {
     /// Returns whether the user has named the requests.
     pub(super) const fn has_paths(&self) -> bool {
         !self.path.is_empty() || self.openapi.is_some()
+    }
+
+    pub(super) const fn has_script(&self) -> bool {
+        self.k6.is_some() || self.locust.is_some()
+    }
+
+    /// Returns the values that the user has given a parameter.
+    pub(super) fn values_of(&self, name: &str) -> Option<Varying> {
+        let given = self.parameter.iter().filter(|(own, _)| own == name);
+        let values: Vec<String> = given.map(|(_, value)| value.clone()).collect();
+        match &values[..] {
+            [] => None,
+            [only] if let Some((min, max)) = parse_range(only) => Some(Varying::Range(min, max)),
+            _ => Some(Varying::Choice(values)),
+        }
+    }
+
+    /// Returns whether a value of `--path` has a placeholder with a name.
+    pub(super) fn is_in_path(&self, name: &str) -> bool {
+        self.path.iter().flat_map(|path| find_placeholders(path)).any(|(_, own)| own == name)
     }
 
     /// Returns whether the soak has all faults and the shortest duration by default.

@@ -6,7 +6,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt;
 
-use super::{Shape, Workload, container};
+use super::{Shape, Workload, container, neighbors};
 
 /// Words in the names of ports and Services for monitoring.
 const MONITORING: [&str; 17] = [
@@ -49,6 +49,8 @@ const PEERS: [&str; 15] = [
     "replication",
     "transport",
 ];
+/// Words in the names of ports on which a web server passes requests to the application.
+const GATEWAYS: [&str; 5] = ["ajp", "fastcgi", "fcgi", "fpm", "uwsgi"];
 /// Ports on which servers usually speak HTTP, and those for HTTPS.
 const HTTP_PORTS: [i32; 5] = [80, 3_000, 5_000, 8_000, 8_080];
 const HTTPS_PORTS: [i32; 2] = [443, 8_443];
@@ -67,34 +69,46 @@ pub(super) enum Protocol {
 #[derive(Clone, Copy)]
 pub(super) struct Port<'a> {
     workload: &'a Workload,
-    service: &'a Service,
-    spec: &'a ServicePort,
+    pub(super) service: &'a Service,
+    pub(super) spec: &'a ServicePort,
     /// Number of the port in the pods.
     pub(super) target: i32,
 }
 
+/// Reason why no port gets the load.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NoPort {
+    #[error("{0}")]
+    Missing(String),
+    /// The workload has clients, but they can use any of these ports.
+    #[error("several ports can be for clients; choose one of {0} with --port")]
+    Ambiguous(String),
+}
+
 /// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.
-pub(super) fn choose<'a>(workload: &'a Workload, shape: &Shape) -> Result<Port<'a>, String> {
+pub(super) fn choose<'a>(workload: &'a Workload, shape: &Shape) -> Result<Port<'a>, NoPort> {
     let (requested, has_paths) = (shape.port.as_deref(), shape.has_paths());
     let all = find_all(workload);
     if all.is_empty() {
-        return Err("no Service selects the pods".into());
+        return Err(NoPort::Missing("no Service selects the pods".into()));
     }
     let is_candidate = |port: &Port<'_>| match requested {
         Some(name) => port.has_name(name),
         None => port.is_for_clients() && !(has_paths && port.has_word(&PROBES)),
     };
     let mut candidates: Vec<Port<'a>> = all.iter().copied().filter(is_candidate).collect();
-    candidates.sort_by_key(|port| (port.rank(has_paths), port.service.name_any() != workload.name));
+    candidates.sort_by_key(|port| {
+        (port.rank(has_paths), neighbors::find(workload, port).is_some(), port.service.name_any() != workload.name)
+    });
     let Some(best) = candidates.first().copied() else {
-        return Err(match requested {
+        return Err(NoPort::Missing(match requested {
             Some(name) => format!("no Service has the port {name}; the ports are {}", list(&all)),
             None => format!("no port seems to be for clients; choose one of {} with --port", list(&all)),
-        });
+        }));
     };
     candidates.retain(|port| port.rank(has_paths) == best.rank(has_paths));
     if requested.is_none() && candidates.iter().any(|port| port.target != best.target) {
-        return Err(format!("several ports can be for clients; choose one of {} with --port", list(&candidates)));
+        return Err(NoPort::Ambiguous(list(&candidates)));
     }
     Ok(best)
 }
@@ -232,6 +246,7 @@ impl<'a> Port<'a> {
         self.respects_readiness()
             && !names.chain([&*service]).any(|name| is_monitoring(self.workload, name))
             && !self.has_word(&PEERS)
+            && !self.has_word(&GATEWAYS)
     }
 
     fn is_of_main_container(&self) -> bool {

@@ -23,8 +23,6 @@ pub(super) struct Release {
     /// Names of the containers with the old image.
     pub(super) containers: Vec<String>,
     pub(super) init_containers: Vec<String>,
-    /// Whether a new pod can get another image under the old name.
-    pub(super) can_move: bool,
     pub(super) gitops: Option<Tool>,
     /// Intended changes.
     accept: Vec<String>,
@@ -72,8 +70,6 @@ impl Release {
             init_containers: with_old_image(
                 workload.pod().and_then(|pod| pod.init_containers.as_deref()).unwrap_or_default(),
             ),
-            // The API server has set the default of the policy.
-            can_move: container.image_pull_policy.as_deref() == Some("Always") && !old_image.contains('@'),
             gitops: workload.pods.gitops,
             accept: accept.to_vec(),
             is_new: format!(

@@ -8,16 +8,13 @@ use super::{
     Design, dependencies,
     faults::{Fault, Faults},
     timetable::{PAUSE_SECONDS, RECONNECT_SECONDS, WARM_UP_SECONDS},
-    traffic::Traffic,
 };
 use crate::access::scalar;
 use soak_api::{Duration, format, spec::load::MAX_CONNECTION_RATE, text};
 use soak_plan::permissions::referenced_secrets;
 
 /// Maximum number of pods that get the faults of a cycle. The doses of many pods would add up in a shared database.
-const MAX_TARGETS: u64 = 4;
-/// Number of requests per second that one worker sends over connections that it keeps.
-const RATE_PER_WORKER: u32 = 2_000;
+pub(super) const MAX_TARGETS: u64 = 4;
 /// Lowest rate at which a minute has enough requests for the 99th percentile.
 const MIN_RATE_FOR_P99: u32 = 5;
 /// Time for slow rollouts, after which the old image returns even if its run hangs.
@@ -34,7 +31,6 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
     // Without an inspector, a pod may grow by a twentieth of its limit. Less is often a warm-up.
     let growth = workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
     let per_hour = (growth / Duration::from_secs(serve).as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
-    let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
     let lifetime = serve + if release.is_some() { WARM_UP_SECONDS } else { 0 };
     let omitted: usize = traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
     let operations = (omitted > 0).then(|| format!("{omitted} of the operations of the API (the manifest lists them)"));
@@ -55,7 +51,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         fault_phases => minijinja::Value::from(Serde(fault_phases(faults))),
         rest => (times.rest_seconds > 0).then(|| Duration::from_secs(times.rest_seconds).to_string()),
         reconnect => Duration::from_secs(RECONNECT_SECONDS).to_string(),
-        not_tested => faults.omitted.iter().chain(&operations).map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
+        not_tested => faults.omitted.iter().chain(&operations).chain(&design.untested_parts()).map(|part| text::cut(part, text::MESSAGE)).collect::<Vec<_>>(),
         network_mode => workload.network_mode.to_string(),
         targets => MAX_TARGETS,
         targets_all => workload.replicas() <= MAX_TARGETS,
@@ -73,7 +69,7 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         has_load => design.has_load(),
         rate => *rate,
         connection_lifetime => if *rate <= MAX_CONNECTION_RATE / 2 { "1ms" } else { "1s" },
-        workers => rate.div_ceil(if is_tcp { MAX_CONNECTION_RATE } else { RATE_PER_WORKER }),
+        workers => design.workers(),
         percentile => if *rate >= MIN_RATE_FOR_P99 { "P99" } else { "P90" },
         traffic => minijinja::Value::from(Serde(traffic.as_ref().ok())),
         script => minijinja::Value::from(Serde(script)),
@@ -87,6 +83,8 @@ pub(super) fn manifest(design: &Design<'_>) -> Result<String, minijinja::Error> 
         owner,
         container => workload.container().map(|it| it.name.as_str()),
         secrets => referenced_secrets(&json!(workload.pod())).into_iter().take(32).collect::<Vec<_>>(),
+        lacks_pods => workload.kind.lacks_pods(),
+        creates_pods => faults.replaces_pods() || !faults.repeated.is_empty() || release.is_some(),
         restarts => faults.restarts,
         kills => faults.kills,
         killed => workload.killed_pods(),

@@ -1,10 +1,15 @@
 //! HTTP requests of a generated load, with the variables that change their URLs.
 
+use std::{collections::BTreeSet, sync::LazyLock};
+
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use regex::Regex;
 use serde::Serialize;
 
+use super::Shape;
 use soak_analysis::load::MAX_NAMES;
 use soak_api::text;
+use soak_load_config::escape;
 
 /// Characters that the path of a probe can have, but a URL can't.
 pub(super) const UNSAFE_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
@@ -41,6 +46,9 @@ pub(super) enum Expectation {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct HttpRequest {
     pub(super) name: String,
+    /// Method and path as the user knows them. Empty for the path of a probe.
+    #[serde(skip)]
+    pub(super) title: String,
     /// Method other than `GET`.
     pub(super) method: Option<String>,
     /// Path with its query, in which `$(NAME)` stands for a variable.
@@ -57,6 +65,9 @@ pub(super) struct Requests {
     variables: Vec<(String, Varying)>,
     #[serde(skip)]
     reserved: Vec<String>,
+    /// Names of the placeholders in paths that have no value.
+    #[serde(skip)]
+    pub(super) unfilled: BTreeSet<String>,
 }
 
 impl Requests {
@@ -80,18 +91,32 @@ impl Requests {
         self.reserved.push(name);
     }
 
-    /// Adds the request for a value of `--path`, in which `{n}` and `{uuid}` vary.
-    pub(super) fn add_path(&mut self, name: &str, path: &str) {
+    /// Adds the request for a value of `--path`. Its placeholders get the values of `--parameter`, and `{n}` and `{uuid}` vary.
+    pub(super) fn add_path(&mut self, name: &str, path: &str, shape: &Shape) -> Result<(), String> {
         let mut request = HttpRequest { name: name.to_owned(), path: encode_path(path), ..HttpRequest::default() };
-        for (placeholder, varying) in [("{n}", Varying::Counter), ("{uuid}", Varying::Uuid)] {
-            if request.path.contains(placeholder)
-                && let Some(reference) = self.refer_to(varying)
-            {
-                request.path = request.path.replace(placeholder, &reference);
+        for (placeholder, name) in find_placeholders(path) {
+            let varying = match (shape.values_of(name), name) {
+                (Some(Varying::Choice(values)), _) if values.len() == 1 => {
+                    request.path = request.path.replace(placeholder, &escape(&values[0]).to_string());
+                    continue;
+                }
+                (Some(varying), _) => varying,
+                (None, "n") => Varying::Counter,
+                (None, "uuid") => Varying::Uuid,
+                (None, _) => {
+                    self.unfilled.insert(name.to_owned());
+                    continue;
+                }
+            };
+            // Not each number of a range is the ID of an object.
+            if !matches!(varying, Varying::Choice(_)) {
                 request.expectation = Expectation::NoServerError;
             }
+            let too_many = || format!("--parameter: a load has at most {MAX_VARIABLES} values that vary");
+            request.path = request.path.replace(placeholder, &self.refer_to(varying).ok_or_else(too_many)?);
         }
-        self.add(request);
+        self.add(HttpRequest { title: format!("GET {path}"), ..request });
+        Ok(())
     }
 
     /// Returns the text that stands for a variable, or `None` if the load has no room for it.
@@ -112,6 +137,13 @@ impl Requests {
         self.variables.push((name, varying));
         Some(reference)
     }
+}
+
+/// Returns the placeholders of a path as routers write them, such as `{id}` or `{id:int}`, each with its name.
+pub(super) fn find_placeholders(path: &str) -> impl Iterator<Item = (&str, &str)> {
+    static PLACEHOLDER: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\{([A-Za-z_][\w.-]*)(?::[^{}\s]*)?\}").expect("the pattern is constant"));
+    PLACEHOLDER.captures_iter(path).map(|found| found.extract()).map(|(whole, [name])| (whole, name))
 }
 
 /// Returns a path that a user or a probe has named as the end of a URL.

@@ -1,5 +1,8 @@
 //! Soaks for workloads as users have them.
 
+mod ordinary_setups;
+mod snapshots;
+
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -46,6 +49,9 @@ pub(super) fn shop() -> Workload {
             service("web", "10.0.0.2", "shop"),
         ],
         budgets: vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "minAvailable": "50%"}}))],
+        quotas: Vec::new(),
+        neighbors: Vec::new(),
+        running_spec: None,
         selected_container: None,
         config_maps: Vec::new(),
         inspection_obstacle: None,

@@ -1,10 +1,12 @@
 //! The requests that the load of a generated soak sends to a port.
 
+use kube::ResourceExt;
 use serde::Serialize;
 use serde_json::json;
 
 use super::{
-    Shape,
+    Shape, Workload,
+    neighbors::{self, OwnService},
     openapi::{self, Document, Omissions},
     ports::{Port, Protocol},
     requests::{Expectation, HttpRequest, MAX_REQUESTS, Requests, encode_path},
@@ -25,6 +27,10 @@ pub(super) struct Traffic {
     /// Operations of the description that the load leaves out.
     #[serde(skip)]
     pub omissions: Omissions,
+    /// Service that the soak creates in place of one that it shares with other pods.
+    own_service: Option<OwnService>,
+    /// Name of a pod of another workload that gets a part of the requests.
+    pub neighbor: Option<String>,
     /// Number of the port in the pods.
     pod_port: i32,
     has_tls: bool,
@@ -53,8 +59,14 @@ pub(super) enum Request {
 
 impl Traffic {
     /// Returns the request of the port's probe. Paths and a description replace it, and mean that the port speaks HTTP.
-    pub(super) fn new(port: &Port<'_>, shape: &Shape, description: Option<&Document>) -> Result<Self, String> {
-        let (address, protocol, probe) = (port.address(), port.protocol(), port.probe());
+    pub(super) fn new(workload: &Workload, port: &Port<'_>, shape: &Shape, run: &str) -> Result<Self, String> {
+        let (protocol, probe, description) = (port.protocol(), port.probe(), workload.description.as_ref());
+        let neighbor = neighbors::find(workload, port).map(ResourceExt::name_any);
+        let own_service = (neighbor.is_some() && shape.new_image.is_some())
+            .then(|| OwnService::new(workload, port, format!("soak-{run}")))
+            .transpose()
+            .map_err(|problem| format!("--new-image: {problem}"))?;
+        let address = own_service.as_ref().map_or_else(|| port.address(), |it| format!("{}:{}", it.name, it.port));
         let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
         let (mut requests, omissions) = read_requests(shape, description)?;
         let request = match protocol {
@@ -77,7 +89,13 @@ impl Traffic {
                 let headers = http.into_iter().flat_map(|probe| probe.http_headers.iter().flatten());
                 let headers = headers
                     .filter(|header| !shape.secret_headers().iter().any(|it| it.eq_ignore_ascii_case(&header.name)));
-                let headers = headers.map(|header| (header.name.clone(), header.value.clone())).collect();
+                let mut headers: Vec<_> = headers.map(|header| (header.name.clone(), header.value.clone())).collect();
+                // Many applications accept only the hosts that they know, but a mesh would route by that name.
+                let mut names = headers.iter().map(|(name, _)| name.as_str()).chain(shape.secret_headers());
+                if own_service.is_some() && workload.proxy.is_none() && !names.any(|it| it.eq_ignore_ascii_case("Host"))
+                {
+                    headers.push(("Host".into(), port.address()));
+                }
                 Request::Http { requests, is_http2: protocol == Protocol::Http2, headers }
             }
         };
@@ -86,7 +104,9 @@ impl Traffic {
         }
         Ok(Self {
             has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
-            is_headless: port.is_headless(),
+            is_headless: port.is_headless() && own_service.is_none(),
+            neighbor: neighbor.filter(|_| own_service.is_none()),
+            own_service,
             pod_port: port.target,
             timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
             base_url: format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" }),
@@ -129,6 +149,14 @@ impl Traffic {
         }
     }
 
+    pub(super) fn http_requests(&self) -> Option<&Requests> {
+        if let Request::Http { requests, .. } = &self.request { Some(requests) } else { None }
+    }
+
+    pub(super) fn own_service(&self) -> Option<&str> {
+        self.own_service.as_ref().map(|service| service.name.as_str())
+    }
+
     /// Returns whether the faults of clients can repeat a request, which they do only with `GET` and `HEAD`.
     pub(super) fn has_safe_request(&self) -> bool {
         let Request::Http { requests, .. } = &self.request else { return true };
@@ -144,9 +172,14 @@ fn read_requests(shape: &Shape, description: Option<&Document>) -> Result<(Reque
     let mut requests = Requests::default();
     for path in &shape.path {
         let is_only = shape.path.len() == 1 && description.is_none();
-        requests.add_path(&if is_only { ONLY_NAME.into() } else { format!("GET {path}") }, path);
+        requests.add_path(&if is_only { ONLY_NAME.into() } else { format!("GET {path}") }, path, shape)?;
     }
-    let Some(document) = description else { return Ok((requests, Omissions::new())) };
+    let Some(document) = description else {
+        return match shape.parameter.iter().find(|(name, _)| !shape.is_in_path(name)) {
+            Some((name, _)) => Err(format!("--parameter: no path has {{{name}}}")),
+            None => Ok((requests, Omissions::new())),
+        };
+    };
     let omissions = openapi::add_requests(document, shape, &mut requests)?;
     if requests.all.is_empty() {
         let reasons: Vec<&str> = omissions.keys().map(String::as_str).take(3).collect();

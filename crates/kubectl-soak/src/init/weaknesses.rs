@@ -9,7 +9,7 @@ use super::{
 /// Returns one or two sentences for each weakness. Without a load, no step can show that requests fail.
 pub(super) fn find(design: &Design<'_>) -> Vec<String> {
     let (workload, has_load) = (design.workload, design.has_load());
-    let (container, replicas) = (workload.container(), workload.replicas());
+    let (containers, replicas) = (workload.containers(), workload.replicas());
     // The nodes determine the pods of a DaemonSet, and drains leave them alone.
     let (serves, is_scaled) = (has_load || has_clients(workload), workload.kind != Kind::DaemonSet);
     let (restart, serve) = match &design.release {
@@ -41,14 +41,14 @@ pub(super) fn find(design: &Design<'_>) -> Vec<String> {
         &with_kill("The step kill measures how long it lasts."),
     );
     add(
-        serves && container.is_none_or(|it| it.readiness_probe.is_none()),
+        serves && containers.iter().all(|it| it.readiness_probe.is_none()),
         "There is no readiness probe, so new pods get requests too early",
         &fails(restart),
     );
     add(
         has_load
             && if design.release.is_some() { design.rollout_outage() } else { design.outage() }.is_none()
-            && container.and_then(|it| it.lifecycle.as_ref()).is_none_or(|it| it.pre_stop.is_none()),
+            && containers.iter().filter_map(|it| it.lifecycle.as_ref()).all(|it| it.pre_stop.is_none()),
         "There is no preStop hook, so a pod can stop while the Service still sends it requests",
         &fails(restart),
     );

@@ -6,7 +6,7 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
-        core::v1::{ConfigMap, Container, Pod, PodSpec, PodTemplateSpec, ResourceRequirements, Service},
+        core::v1::{ConfigMap, Container, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements, Service},
         policy::v1::PodDisruptionBudget,
     },
     apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
@@ -18,6 +18,7 @@ use super::{
     Shape, container, dependencies,
     inspection::{self, NetworkMode},
     openapi::{self, Document},
+    ports, quota,
 };
 use crate::{
     cluster::{self, Cluster, ClusterError},
@@ -42,6 +43,24 @@ pub(super) enum Kind {
     Deployment,
     StatefulSet,
     DaemonSet,
+}
+
+impl Kind {
+    /// Returns the CEL condition on a workload that is true while its controller fails to create a pod.
+    pub(super) const fn lacks_pods(self) -> &'static str {
+        match self {
+            Self::Deployment => {
+                "object != null && object.?status.?conditions.orValue([]).exists(c, c.type == 'ReplicaFailure' && c.status == 'True')"
+            }
+            // The other kinds have no such condition. They have a reason to wait only while one of their pods isn't available.
+            Self::StatefulSet => {
+                "object != null && object.status.replicas < object.spec.replicas && object.status.?availableReplicas.orValue(0) == object.status.replicas"
+            }
+            Self::DaemonSet => {
+                "object != null && object.status.currentNumberScheduled < object.status.desiredNumberScheduled && object.status.numberReady == object.status.currentNumberScheduled"
+            }
+        }
+    }
 }
 
 /// Workload on the command line.
@@ -169,6 +188,11 @@ pub struct Workload {
     pub(super) pods: Pods,
     pub(super) services: Vec<Service>,
     pub(super) budgets: Vec<PodDisruptionBudget>,
+    pub(super) quotas: Vec<ResourceQuota>,
+    /// Pods of other workloads that the Services of this one select.
+    pub(super) neighbors: Vec<Pod>,
+    /// Spec of one of the pods, with what webhooks and defaults have added.
+    pub(super) running_spec: Option<PodSpec>,
     /// Name of the main container, if the options select one.
     pub(super) selected_container: Option<String>,
     /// ConfigMaps in the environment of the main container.
@@ -211,6 +235,10 @@ impl Workload {
             pods,
             services,
             budgets,
+            // Without the permission, the run shows a lack of room.
+            quotas: cluster::list(&cluster.api(), "").await.unwrap_or_default(),
+            neighbors: Vec::new(),
+            running_spec: None,
             selected_container: None,
             config_maps,
             inspection_obstacle: None,
@@ -230,7 +258,8 @@ impl Workload {
         // A webhook adds the proxy, so the template seldom has it.
         let spec = pod.as_ref().and_then(|pod| pod.spec.as_ref()).or(workload.pod());
         let proxy = spec.and_then(mesh::proxy).map(str::to_owned);
-        Self { config_maps, inspection_obstacle, network_mode, proxy, ..workload }
+        let (neighbors, running_spec) = (workload.find_neighbors(cluster).await, pod.and_then(|pod| pod.spec));
+        Self { neighbors, running_spec, config_maps, inspection_obstacle, network_mode, proxy, ..workload }
             .with_description(cluster, shape)
             .await
     }
@@ -242,6 +271,23 @@ impl Workload {
         pods.into_iter()
             .filter(|pod| owner.owns(&pod.metadata))
             .min_by_key(|pod| pod.metadata.deletion_timestamp.is_some())
+    }
+
+    async fn find_neighbors(&self, cluster: &Cluster) -> Vec<Pod> {
+        let services = self.services.iter().filter(|service| ports::selects(service, self));
+        let selectors: BTreeSet<_> = services.filter_map(|service| service.spec.as_ref()?.selector.as_ref()).collect();
+        let (mut found, owner) = (Vec::new(), self.owner());
+        for labels in selectors {
+            let selector = labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",");
+            let pods: Vec<Pod> = cluster::list(&cluster.api(), &selector).await.unwrap_or_default();
+            found.extend(pods.into_iter().filter(|pod| {
+                let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+                let has_ended =
+                    matches!(phase, Some("Succeeded" | "Failed")) || pod.metadata.deletion_timestamp.is_some();
+                !has_ended && !owner.owns(&pod.metadata)
+            }));
+        }
+        found
     }
 
     pub fn owner(&self) -> Owner {
@@ -260,6 +306,41 @@ impl Workload {
     /// Returns the spec of the pods.
     pub(super) const fn pod(&self) -> Option<&PodSpec> {
         self.pods.template.spec.as_ref()
+    }
+
+    /// Returns the spec of a pod that runs, or else that of the template.
+    pub(super) fn running_pod(&self) -> Option<&PodSpec> {
+        self.running_spec.as_ref().or(self.pod())
+    }
+
+    /// Returns the names of the containers that run next to the main one.
+    pub(super) fn other_containers(&self) -> Vec<&str> {
+        let (Some(pod), Some(main)) = (self.running_pod(), self.container()) else { return Vec::new() };
+        let sidecars = pod.init_containers.iter().flatten().filter(|it| quota::is_sidecar(it));
+        pod.containers.iter().chain(sidecars).map(|it| it.name.as_str()).filter(|name| *name != main.name).collect()
+    }
+
+    /// Returns the images that a new pod pulls again by a tag, which can name another build by then.
+    pub(super) fn moving_images(&self) -> BTreeSet<&str> {
+        let all =
+            self.containers().iter().chain(self.pod().into_iter().flat_map(|it| it.init_containers.iter().flatten()));
+        let pulled = all.filter(|container| container.image_pull_policy.as_deref() == Some("Always"));
+        pulled.filter_map(|container| container.image.as_deref()).filter(|image| !image.contains('@')).collect()
+    }
+
+    /// Returns whether a rollout can't stop a pod before it has started another one.
+    pub(super) fn needs_extra_pod(&self) -> bool {
+        let Strategy::Rolling { max_unavailable } = &self.pods.strategy else { return false };
+        let percent = |share: &str| share.strip_suffix('%').and_then(|it| it.parse::<u64>().ok()).unwrap_or(0);
+        match (self.kind, max_unavailable) {
+            (_, Some(IntOrString::Int(pods))) => *pods == 0,
+            (Kind::Deployment, Some(IntOrString::String(share))) => {
+                percent(share).saturating_mul(self.replicas()) < 100
+            }
+            (Kind::Deployment, None) => self.replicas() < 4,
+            (_, Some(IntOrString::String(share))) => percent(share) == 0,
+            (_, None) => false,
+        }
     }
 
     pub(super) fn containers(&self) -> &[Container] {

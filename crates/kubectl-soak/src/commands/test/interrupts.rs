@@ -1,4 +1,4 @@
-//! Ctrl+C, and the signal with which a CI system cancels a job.
+//! Ctrl+C, a closed terminal, and the signal with which a CI system cancels a job.
 
 use std::io;
 
@@ -9,17 +9,25 @@ use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 
 /// Interrupts since this value was created. They no longer end the process.
 #[cfg(unix)]
-pub(super) struct Interrupts(Signal, Signal);
+pub(super) struct Interrupts(Vec<Signal>);
 #[cfg(windows)]
 pub(super) struct Interrupts(CtrlC, CtrlBreak);
 
+#[cfg(unix)]
 impl Interrupts {
-    #[cfg(unix)]
     pub(super) fn new() -> io::Result<Self> {
-        Ok(Self(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?))
+        let hangup = (!ignores_hangup()).then(SignalKind::hangup);
+        let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hangup);
+        Ok(Self(kinds.map(signal).collect::<io::Result<_>>()?))
     }
 
-    #[cfg(windows)]
+    pub(super) async fn next(&mut self) {
+        futures::future::select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
+    }
+}
+
+#[cfg(windows)]
+impl Interrupts {
     pub(super) fn new() -> io::Result<Self> {
         Ok(Self(ctrl_c()?, ctrl_break()?))
     }
@@ -30,4 +38,15 @@ impl Interrupts {
             _ = self.1.recv() => {}
         }
     }
+}
+
+/// Returns whether the user wants the command to outlast its terminal, as with `nohup`. A handler would undo that.
+#[cfg(unix)]
+fn ignores_hangup() -> bool {
+    use io::IsTerminal;
+
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    // Only Linux shows the ignored signals, but `nohup` takes the terminal away from the output everywhere.
+    ignored.map_or_else(|| !io::stderr().is_terminal(), |signals| signals & 1 == 1)
 }

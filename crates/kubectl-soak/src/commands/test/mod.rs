@@ -8,7 +8,7 @@ mod objects;
 
 use std::{path::PathBuf, pin::pin, process::ExitCode, time::Duration};
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     control::{NO_VERDICT, wait_for_verdict},
@@ -16,7 +16,7 @@ use super::{
     rbac::{Generated, generate},
 };
 use crate::{
-    cluster::Cluster,
+    cluster::{Cluster, ClusterError},
     error::CliError,
     init::{Shape, Test, WorkloadRef},
     output::print::{print, warn},
@@ -24,12 +24,17 @@ use crate::{
 use consent::Consent;
 use interrupts::Interrupts;
 use objects::Objects;
+use soak_net::cluster::error::{ApiFailure, Class};
 
 /// Exit code without the consent of the user.
 const NO_CONSENT: u8 = 2;
 /// Time within which a working operator starts a run.
 const START_TIME: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Time for which the command tries to abort its run, the pause between two attempts, and the limit of each.
+const ABORT_TIME: Duration = Duration::from_mins(1);
+const ABORT_INTERVAL: Duration = Duration::from_secs(2);
+const REQUEST_TIME: Duration = Duration::from_secs(10);
 
 /// Options of `test`.
 #[derive(Debug, clap::Args)]
@@ -111,15 +116,34 @@ async fn follow(
         code
     });
     let has_timed_out = tokio::select! {
-        code = &mut verdict => return code,
+        // A closed terminal also makes the output fail.
+        biased;
         () = interrupts.next() => false,
+        code = &mut verdict => {
+            if code.is_err() && !has_finished(cluster, run).await {
+                explain_abort(cluster, run);
+            }
+            return code;
+        }
         () = sleep(timeout.map_or(Duration::MAX, soak_api::Duration::as_std)) => true,
     };
     warn(format_args!(
         "Aborting the run, and waiting until its faults are reverted. To leave at once, press Ctrl+C again."
     ));
-    // A second interrupt must not come before the abort, which it promises.
-    cluster.change_run(run, serde_json::json!({"abort": true})).await?;
+    // The first attempt must come before a second interrupt, because the message promises it.
+    let mut result = abort(cluster, run).await;
+    let deadline = Instant::now() + ABORT_TIME;
+    while result.as_ref().is_err_and(|error| !matches!(error, ClusterError::NotFound { .. })) {
+        tokio::select! {
+            () = interrupts.next() => break,
+            () = sleep_until(deadline) => break,
+            next = async { sleep(ABORT_INTERVAL).await; abort(cluster, run).await } => result = next,
+        }
+    }
+    if let Err(error) = result {
+        explain_abort(cluster, run);
+        return Err(error.into());
+    }
     tokio::select! {
         code = verdict => if has_timed_out { code.and(Err(CliError::NotFinished(run.clone()))) } else { code },
         () = interrupts.next() => {
@@ -128,4 +152,22 @@ async fn follow(
             Ok(ExitCode::from(NO_VERDICT))
         }
     }
+}
+
+async fn abort(cluster: &Cluster, run: &str) -> Result<(), ClusterError> {
+    let request = tokio::time::timeout(REQUEST_TIME, cluster.change_run(run, serde_json::json!({"abort": true})));
+    let silence = |_| Err(ApiFailure::definite(Class::Transient, "the API server doesn't respond").into());
+    request.await.unwrap_or_else(silence)
+}
+
+async fn has_finished(cluster: &Cluster, run: &str) -> bool {
+    match tokio::time::timeout(REQUEST_TIME, cluster.get_run(run)).await {
+        Ok(Ok(run)) => run.status.is_some_and(|status| status.phase.is_final()),
+        Ok(Err(ClusterError::NotFound { .. })) => true,
+        _ => false,
+    }
+}
+
+fn explain_abort(cluster: &Cluster, run: &str) {
+    warn(format_args!("The run continues. To abort it, use: kubectl soak abort {run} -n {}", cluster.namespace()));
 }

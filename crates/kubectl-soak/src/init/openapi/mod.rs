@@ -7,6 +7,7 @@ mod document;
 mod harm;
 mod operation;
 mod selection;
+mod side_effects;
 pub(super) mod source;
 mod streams;
 #[cfg(test)]
@@ -92,7 +93,8 @@ fn find_unknown_patterns(all: &[(Found, Result<Draft, String>)], shape: &Shape) 
         let tags = if tags.is_empty() { "a path starts with /".into() } else { format!("the tags are {tags}") };
         return Err(format!("--include: no operation matches {pattern}; {tags}"));
     }
-    if let Some((name, _)) = shape.parameter.iter().find(|(name, _)| !operations().any(|it| it.has_parameter(name))) {
+    let is_known = |name: &str| shape.is_in_path(name) || operations().any(|it| it.has_parameter(name));
+    if let Some((name, _)) = shape.parameter.iter().find(|(name, _)| !is_known(name)) {
         return Err(format!("--parameter: no operation has the parameter {name}"));
     }
     let check = |pattern: &Pattern| match pattern {

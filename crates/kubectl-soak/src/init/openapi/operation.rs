@@ -8,7 +8,7 @@ use serde_json::Value;
 use strum::VariantArray;
 
 use super::{
-    Document, harm, streams,
+    Document, Pattern, harm, side_effects, streams,
     values::{Chosen, Search},
 };
 use crate::init::{
@@ -115,7 +115,7 @@ impl Draft {
         if path.len() > MAX_PATH {
             return Err(format!("the URL would have more than {MAX_PATH} bytes"));
         }
-        added.add(HttpRequest { name: title.to_owned(), path, ..self.request });
+        added.add(HttpRequest { title: title.to_owned(), name: title.to_owned(), path, ..self.request });
         *requests = added;
         Ok(())
     }
@@ -247,6 +247,14 @@ impl<'a> Operation<'a> {
         if let Some(reason) = harm::find(self.path, self.fields) {
             return Err(reason.into());
         }
+        // A user who names the method or the operation wants its effect.
+        let is_named = |it: &Pattern| matches!(it, Pattern::Operation(..)) && it.matches(&self.describe());
+        if let Some(reason) = side_effects::find(self.path, self.fields)
+            && self.method != Method::Delete
+            && !self.shape.include.iter().any(is_named)
+        {
+            return Err(reason.into());
+        }
         if streams::is_stream(self.document, self.path, self.fields) {
             return Err(STREAM.into());
         }
@@ -264,7 +272,7 @@ impl<'a> Operation<'a> {
             let is_on = matches!(&chosen, Ok(Chosen::Stated(values)) if values.contains(&Value::Bool(true)));
             match place {
                 Place::Query if is_on && streams::SWITCHES.contains(&name.as_str()) => return Err(STREAM.into()),
-                Place::Query if *required || is_stated => {
+                Place::Query if *required || is_stated || self.given(name).is_some() => {
                     for (name, value) in spread(name, chosen?) {
                         draft.add_text(&format!("{separator}{}=", escape(&name)));
                         draft.add_value(value)?;
@@ -296,9 +304,10 @@ impl<'a> Operation<'a> {
 
     /// Returns the values that the user has given a parameter.
     fn given(&self, name: &str) -> Option<Chosen> {
-        let given = self.shape.parameter.iter().filter(|(own, _)| own == name);
-        let values: Vec<Value> = given.map(|(_, value)| value.as_str().into()).collect();
-        (!values.is_empty()).then_some(Chosen::Stated(values))
+        Some(match self.shape.values_of(name)? {
+            Varying::Choice(values) => Chosen::Stated(values.into_iter().map(Value::from).collect()),
+            range => Chosen::Invented(range),
+        })
     }
 
     fn choose(&self, name: &str, fields: &'a Value) -> Result<Chosen, String> {

@@ -42,7 +42,7 @@ pub(in crate::init) async fn read(
 }
 
 async fn fetch(cluster: &Cluster, workload: &Workload, shape: &Shape, path: &str) -> Result<Vec<u8>, String> {
-    let service = ports::choose(workload, shape)?.proxy_name();
+    let service = ports::choose(workload, shape).map_err(|problem| problem.to_string())?.proxy_name();
     let url = format!("/api/v1/namespaces/{}/services/{service}/proxy{}", workload.namespace, encode_path(path));
     // Without the extension, the client applies the limits for objects of Kubernetes.
     let request =
