@@ -2554,6 +2554,11 @@ spec:
                 items:
                   description: Load that lasts from the first cycle to the last one.
                   properties:
+                    connectionHint:
+                      description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
+                      maxLength: 512
+                      nullable: true
+                      type: string
                     env:
                       description: Environment variables of the workers, each with `name` and `value` or `valueFrom`.
                       items:
@@ -5767,6 +5772,11 @@ spec:
                             description: Load to send. In the background, it lasts until the phase ends. Checks and expressions read its results as `loads.STEP`.
                             nullable: true
                             properties:
+                              connectionHint:
+                                description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
+                                maxLength: 512
+                                nullable: true
+                                type: string
                               duration:
                                 description: Time for which the load is sent. Required, unless the step runs in the background, has `stages`, or ends with its k6 script or its shared shape.
                                 maxLength: 32
@@ -10797,6 +10807,323 @@ spec:
                 required:
                 - name
                 type: object
+              test:
+                description: Test of a workload. The operator plans its load, faults and checks when a run attempt starts, and shows them in `status.plan`. Tests of one workload run one at a time. Fields that would replace a part of the test, such as `phases`, must not be set.
+                nullable: true
+                properties:
+                  accept:
+                    description: 'Intended changes of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price".'
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                  agreedPlan:
+                    description: Value that `status.plan.digest` must have. Otherwise, the test doesn't start, because its requests or faults have changed.
+                    maxLength: 80
+                    nullable: true
+                    type: string
+                  basePath:
+                    description: Start of the paths of all operations, such as /api/v1. Defaults to that in the OpenAPI spec.
+                    maxLength: 2048
+                    nullable: true
+                    type: string
+                  container:
+                    description: Container of the application. Defaults to the one that serves the clients, or that has the repository of the new image.
+                    maxLength: 63
+                    nullable: true
+                    type: string
+                  duration:
+                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to 8m, which all faults need, and to about 10m with a new image.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                  exclude:
+                    description: Operations that the load leaves out, written like the included ones, or by the names of their requests.
+                    items:
+                      maxLength: 2048
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                  failFast:
+                    description: Whether the test ends at its first finding.
+                    type: boolean
+                  faults:
+                    description: 'Faults: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
+                    items:
+                      maxLength: 40
+                      type: string
+                    maxItems: 32
+                    type: array
+                  headersFrom:
+                    description: Headers for the requests of the load, each with the key of a Secret that has its value.
+                    items:
+                      description: Header whose value is in a Secret.
+                      properties:
+                        name:
+                          description: Name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        secretKeyRef:
+                          description: Key of the Secret.
+                          properties:
+                            key:
+                              description: Key in the data of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
+                      required:
+                      - name
+                      - secretKeyRef
+                      type: object
+                    maxItems: 16
+                    type: array
+                  ignore:
+                    description: Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies.
+                    items:
+                      maxLength: 160
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                  ignoreLog:
+                    description: Regular expressions for lines of the log that are accepted.
+                    items:
+                      maxLength: 160
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                  image:
+                    description: Image that runs the script. Defaults to the official one.
+                    maxLength: 255
+                    nullable: true
+                    type: string
+                  include:
+                    description: 'Operations that the load may send: a path with all below it such as /items, an operation such as "GET /items", or a tag. Defaults to all.'
+                    items:
+                      maxLength: 2048
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
+                  k6:
+                    description: Script for k6 that sends the load. The variable `BASE_URL` has the URL of the Service.
+                    nullable: true
+                    properties:
+                      configMapKeyRef:
+                        description: Key of a ConfigMap that contains the script. The other keys become files next to it.
+                        properties:
+                          key:
+                            description: Key in the data of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                    required:
+                    - configMapKeyRef
+                    type: object
+                  locust:
+                    description: Script for Locust that sends the load.
+                    nullable: true
+                    properties:
+                      configMapKeyRef:
+                        description: Key of a ConfigMap that contains the script. The other keys become files next to it.
+                        properties:
+                          key:
+                            description: Key in the data of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                    required:
+                    - configMapKeyRef
+                    type: object
+                  methods:
+                    description: Methods of the operations of the OpenAPI spec that the load sends. Defaults to GET,HEAD.
+                    items:
+                      description: Method of HTTP.
+                      enum:
+                      - GET
+                      - HEAD
+                      - POST
+                      - PUT
+                      - PATCH
+                      - DELETE
+                      - OPTIONS
+                      type: string
+                    maxItems: 16
+                    type: array
+                  newImage:
+                    description: Image of a release. The test rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
+                    maxLength: 255
+                    nullable: true
+                    type: string
+                  openapi:
+                    description: OpenAPI spec whose operations the load sends, with at most 1 MiB. It can have the version 2.0, 3.0, 3.1 or 3.2, as JSON or YAML.
+                    nullable: true
+                    properties:
+                      configMapKeyRef:
+                        description: Key of a ConfigMap that contains it.
+                        nullable: true
+                        properties:
+                          key:
+                            description: Key in the data of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      path:
+                        description: Path at which the service returns it, such as `/openapi.json`.
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                  parameters:
+                    description: Values for the parameters of paths and operations, such as realm=master, or a range such as id=1..100. Several values of one name take turns.
+                    items:
+                      description: Name with a value.
+                      properties:
+                        name:
+                          description: Name of the parameter or label.
+                          maxLength: 317
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Value of the parameter or label.
+                          maxLength: 2048
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 256
+                    type: array
+                  paths:
+                    description: Paths to which the load sends GET. Each request replaces `{uuid}` with a random UUID, and `n` in braces with a new number. Defaults to the path of a probe of the port.
+                    items:
+                      maxLength: 2048
+                      type: string
+                    maxItems: 32
+                    type: array
+                  port:
+                    description: Name or number of the port that gets the load. Defaults to the one for clients.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                  rate:
+                    description: Number of requests per second. With 0, the test sends no load. Defaults to 50 for each of up to four replicas, and to 5 for plain TCP.
+                    maximum: 10000000.0
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  strict:
+                    description: Whether the test refuses to start if permissions or policies rule out a part of it.
+                    type: boolean
+                  tokenFrom:
+                    description: Key of a Secret with a bearer token for the requests of the load.
+                    nullable: true
+                    properties:
+                      key:
+                        description: Key in the data of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  workerLabels:
+                    description: Labels for the pods that send the load, such as those that a policy requires.
+                    items:
+                      description: Name with a value.
+                      properties:
+                        name:
+                          description: Name of the parameter or label.
+                          maxLength: 317
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Value of the parameter or label.
+                          maxLength: 2048
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 16
+                    type: array
+                  workloadRef:
+                    description: Workload to test, in the namespace of the run.
+                    properties:
+                      apiVersion:
+                        description: API version of the workload, which can only be `apps/v1`.
+                        nullable: true
+                        pattern: ^apps/v1$
+                        type: string
+                      kind:
+                        description: Kind of the workload.
+                        enum:
+                        - Deployment
+                        - StatefulSet
+                        - DaemonSet
+                        type: string
+                      name:
+                        description: Name of the workload.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - kind
+                    - name
+                    type: object
+                required:
+                - workloadRef
+                type: object
               ttlAfterFinished:
                 description: Time between the end of the run and its deletion. Its ConfigMaps are deleted too. If unset, or if a fault remains, the run is kept. A run of a schedule is also kept if it has succeeded in a comparison with a baseline, or has the reason `NoBaseline`.
                 maxLength: 32
@@ -11164,6 +11491,115 @@ spec:
                 - Inconclusive
                 - Aborted
                 type: string
+              plan:
+                description: Plan of `spec.test`.
+                nullable: true
+                properties:
+                  actions:
+                    description: All that the test does to the workload, in words.
+                    items:
+                      type: string
+                    type: array
+                  address:
+                    description: Service and port that get the load.
+                    nullable: true
+                    type: string
+                  container:
+                    description: Container that is inspected, and whose log is read.
+                    nullable: true
+                    type: string
+                  digest:
+                    description: Digest of the requests and the faults, for `spec.test.agreedPlan`.
+                    nullable: true
+                    type: string
+                  duration:
+                    description: Time that the test takes for a healthy service.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                  faults:
+                    description: Names of the faults, in their order.
+                    items:
+                      type: string
+                    type: array
+                  image:
+                    description: Image of that container.
+                    nullable: true
+                    type: string
+                  leftOut:
+                    description: Parts of the test that are left out.
+                    items:
+                      description: Part of a test that is left out.
+                      properties:
+                        fix:
+                          default: ''
+                          description: Change that lets the next test include it.
+                          type: string
+                        isDenied:
+                          description: Whether a permission or a policy is the reason. `strict` refuses such a plan.
+                          type: boolean
+                        part:
+                          default: ''
+                          description: Thing that isn't tested, such as `the faults stall, reset`.
+                          type: string
+                        reason:
+                          default: ''
+                          description: Reason why it can't be tested.
+                          type: string
+                      type: object
+                    type: array
+                  notes:
+                    description: Weaknesses of the workload, and risks of the test.
+                    items:
+                      type: string
+                    type: array
+                  rate:
+                    description: Number of requests per second. Unset for a script.
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  replicas:
+                    description: Number of its pods.
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
+                  requests:
+                    description: Requests of the load, such as `GET /items/1`.
+                    items:
+                      type: string
+                    type: array
+                  requiredLabel:
+                    description: Label that the namespace lacks, as `KEY=VALUE`. Without it, only a dry run is possible.
+                    nullable: true
+                    type: string
+                  workloadRef:
+                    description: Workload that is tested.
+                    properties:
+                      apiVersion:
+                        description: API version of the workload, which can only be `apps/v1`.
+                        nullable: true
+                        pattern: ^apps/v1$
+                        type: string
+                      kind:
+                        description: Kind of the workload.
+                        enum:
+                        - Deployment
+                        - StatefulSet
+                        - DaemonSet
+                        type: string
+                      name:
+                        description: Name of the workload.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - kind
+                    - name
+                    type: object
+                required:
+                - workloadRef
+                type: object
               position:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true

@@ -56,6 +56,10 @@ rbac:
   # powerful as a cluster administrator. If watchNamespace is set, runs can execute steps only in that namespace, and
   # this list is ignored.
   tenantNamespaces: []
+  # Whether to create the service accounts soak-test and soak-scheduler in each tenant namespace, with which users who have the role edit
+  # can run tests. Each user who can create runs or pods there gains their permissions. For ["*"], kubectl soak rbac --test-accounts
+  # prints the accounts of a namespace.
+  testAccounts: false
 
 serviceAccount:
   # Whether to create the service account of the operator.

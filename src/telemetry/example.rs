@@ -41,6 +41,7 @@ fn status() -> RunState {
         findings: [FindingKind::Leak, FindingKind::NotTested].map(|kind| Finding { kind, ..Finding::default() }).into(),
         alerts: Some(Alerts { items: vec![alert], ..Alerts::default() }),
         loads: vec![LoadStatus { name: "shop".into(), ..LoadStatus::default() }],
+        test_plan: Some(Box::default()),
         ..RunState::default()
     }
 }

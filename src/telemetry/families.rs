@@ -48,6 +48,10 @@ families! { FOR_RUNS:
     RECOVERY_DURATION = HISTOGRAM "soak_recovery_duration_seconds" ["fault"]
         "Time from the start of a fault until the system has recovered, in seconds.";
     OUTPUT = GAUGE "soak_step_output" ["output"] "Output of the last cycle of a run: a number, or a boolean as 0 or 1.";
+    TEST = GAUGE "soak_test_verdict_timestamp_seconds" ["workload", "verdict"]
+        "Time at which a run with spec.test finished, in seconds since 1970. The labels contain its workload and its final phase.";
+    TEST_FINDING = GAUGE "soak_test_finding" ["workload", "finding"]
+        "Always 1. The labels contain the workload of a finished run with spec.test, and the ID of one of its findings.";
     FINDINGS = GAUGE "soak_findings" ["kind"] "Number of findings of a run by their kind, among the 12 entries of its status.";
     GAPS = GAUGE "soak_gaps" ["kind"] "Number of gaps of a run by their kind, among the 12 entries of its status.";
     CHECK_OUTCOME = GAUGE "soak_check_outcome" ["check", "outcome"] "Always 1. The label contains the latest outcome of a check.";

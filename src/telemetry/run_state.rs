@@ -8,7 +8,8 @@ use chrono::{DateTime, Utc};
 
 use super::families::{self, Sample, Value};
 use soak_api::{
-    RunState,
+    Reason, RunState,
+    checkpoint::RunPhase,
     checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome},
     findings::Finding,
     spec::monitor::Severity,
@@ -62,6 +63,7 @@ impl RunView<'_> {
             let firing = alerts.filter(|alert| alert.severity == severity && alert.state == AlertState::Firing);
             samples.push(families::ALERTS_FIRING.sample(&[severity.as_str()], firing.count() as f64));
         }
+        samples.extend(test(status));
         samples.extend(status.last_outputs.iter().map(|(name, value)| families::OUTPUT.sample(&[name], *value)));
         samples
     }
@@ -83,6 +85,16 @@ impl RunView<'_> {
             .chain(status.loads.iter().flat_map(load))
             .collect()
     }
+}
+
+/// Returns the verdict and the findings of a test. A dry run and an aborted test say nothing about the workload.
+fn test(status: &RunState) -> Vec<Sample> {
+    let has_verdict = status.reason != Reason::DryRunSucceeded && status.phase != RunPhase::Aborted;
+    let (Some(plan), Some(at), true) = (&status.test_plan, status.finished_at, has_verdict) else { return Vec::new() };
+    let workload = plan.workload_ref.to_string();
+    let findings = status.findings.iter().filter(|finding| !finding.kind.is_gap());
+    let findings = findings.map(|finding| families::TEST_FINDING.sample(&[&workload, &finding.id], 1.0));
+    findings.chain([families::TEST.sample(&[&workload, status.phase.as_str()], timestamp(at))]).collect()
 }
 
 fn findings(all: &[Finding]) -> impl Iterator<Item = Sample> {

@@ -125,6 +125,8 @@ reasons! {
     BusyNode = "BusyNode", "Repeat the run on a node with free processors, or raise the CPU requests of the pods";
     /// A load didn't recover, and new pods had the same symptom. The cycle is inconclusive.
     OutsideCause = "OutsideCause", "Check the dependencies of the service and its network, and repeat the run";
+    /// The operator can't plan `spec.test` for the workload as it is, so the run has no verdict.
+    TestRefused = "TestRefused", "Follow the message, and rerun the run";
     /// A step was stopped before it finished.
     Stopped = "Stopped";
     /// The outputs of a step are invalid or too large.

@@ -41,6 +41,7 @@ use soak_plan::{
     protocol::observations::CATCH_UP_TIME, run::PhasePlan,
 };
 
+pub use run::planning::{Obstacle, Planning};
 pub use verdict::checks::{baseline, leaks::inspections};
 pub use verdict::{FinalStatus, Summary, final_status, summarize};
 
@@ -91,6 +92,17 @@ pub fn wait_for_template(
     let mut status = run.status.clone().unwrap_or_default();
     let mut context = Context::new(run, &observations, now);
     run::wait_for_template(missing, &mut status, &mut context);
+    run::notifications::update(&mut status, &mut context);
+    Decision { status, effects: context.effects, wake_at: context.wake_at }
+}
+
+/// Decides what a run does while its `spec.test` has no plan.
+pub fn wait_for_plan(run: &SoakRun, planning: &Planning, observations: Observations, now: DateTime<Utc>) -> Decision {
+    let not_yet = |it: &Obstacle| Validation::NotYet { reason: it.reason.clone(), message: it.message.clone() };
+    let observations = Observations { validation: planning.obstacle.as_ref().map(not_yet), ..observations };
+    let mut status = run.status.clone().unwrap_or_default();
+    let mut context = Context::new(run, &observations, now);
+    run::planning::wait(planning, &mut status, &mut context);
     run::notifications::update(&mut status, &mut context);
     Decision { status, effects: context.effects, wake_at: context.wake_at }
 }

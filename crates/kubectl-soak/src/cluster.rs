@@ -301,7 +301,7 @@ impl Cluster {
     ///
     /// Tenants can write the ConfigMap of that spec, but not the run's status. The spec counts only if the status has its digest.
     pub async fn resolve_run(&self, mut run: SoakRun) -> Result<SoakRun, ClusterError> {
-        if run.spec.template_ref.is_some()
+        if run.spec.needs_resolution()
             && let Some(status) = &run.status
         {
             let run_ref = self.run_ref(&run);

@@ -148,7 +148,7 @@ impl SearchPlan {
     ///
     /// Returns the first invalid field.
     pub fn parse(search: &SoakSearch, [first, last]: &[SoakRunSpec; 2]) -> Result<Self, PlanError> {
-        let plan = run_blocking(|| Plan::parse(last).and_then(|_| Plan::parse(first))).map_err(in_run_template)?;
+        let plan = run_blocking(|| Plan::check(last).and_then(|_| Plan::check(first))).map_err(in_run_template)?;
         let checks = plan.criteria.checks.iter().map(|it| SearchCheck {
             name: it.name.clone(),
             unit: it.unit.into(),

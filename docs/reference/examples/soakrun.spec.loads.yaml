@@ -6,6 +6,7 @@ loads:
     warmUp: 1m
     minShare: 95%
     stopAtFailureRate: 50%
+    connectionHint: ask the shop team for access   # ends the message if no request arrives
     http:
       requests:
         - {name: list, url: "https://shop/items?page=$(page)", weight: 9, bodyContains: items}

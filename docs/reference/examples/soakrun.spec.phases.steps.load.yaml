@@ -6,6 +6,7 @@
     workers: 2
     warmUp: 10s
     minShare: 95%
+    connectionHint: ask the shop team for access
     stopAtFailureRate: 50%
     http:                                        # or grpc: {...}, tcp: {...}, k6: {...}, or locust: {...}
       requests: [{name: front-page, url: "http://shop/"}]

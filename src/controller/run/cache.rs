@@ -109,6 +109,7 @@ pub struct RunCache {
     pub keepers: super::results::keepers::Keepers,
     /// Workers of loads that the operator follows.
     pub workers: Workers,
+    pub planner: super::prepare::test::Planner,
     /// Lock of the task that reads the Secrets for the redactor.
     pub reading_secrets: tokio::sync::Mutex<()>,
     pub(crate) failures: ReconcileFailures,

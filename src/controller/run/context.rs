@@ -45,6 +45,8 @@ pub struct RunContext {
     pub kubernetes_version: Mutex<String>,
     pub step_settings: StepSettings,
     pub injection_limits: Arc<InjectionLimits>,
+    /// Whether faults can use helpers on nodes.
+    pub has_node_helpers: bool,
 }
 
 /// Data that a task needs, with the version of the run that requested the effect.

@@ -23,19 +23,26 @@ use crate::controller::driver::{
     write,
 };
 use soak_api::{RunState, SoakRun, SoakRunSpec, test_switches};
-use soak_engine::Decision;
+use soak_engine::{Decision, Planning};
 use soak_limits::{clock, fair::FairPermit};
 use soak_plan::{Effect, ObjectEvent, Observations};
 
 /// Time for the validation of a new run to finish before the first status is written. Most runs need no separate write for this reason.
 const VALIDATION_DELAY: Duration = Duration::from_secs(3);
 
+/// Thing without which a run has no spec to execute.
+pub(super) enum Missing {
+    /// Its template, or the permission to read it.
+    Template(ObjectEvent),
+    /// The plan of its test.
+    Plan(Planning),
+}
+
 /// One reconcile of a run.
 pub(super) struct RunReconciler<'a> {
     pub ctx: &'a Arc<RunContext>,
     pub plan: PlanResult,
-    /// Describes the template or permission without which the run has no plan.
-    pub missing: Option<ObjectEvent>,
+    pub missing: Option<Missing>,
     pub cache: &'a Arc<RunCache>,
     /// Name of the schedule that controls the run, or an empty string.
     pub schedule: &'a str,
@@ -83,13 +90,18 @@ impl Machine for RunReconciler<'_> {
         if self.stored_spec.is_some() && soak_engine::run_attempt(run) != self.attempt {
             return None;
         }
-        let observations = Observations { spec_changed: self.spec_changed, ..observe::observe(ctx, plan, run, cache) };
+        let test_plan = cache.planner.plan(self.attempt);
+        let observations =
+            Observations { test_plan, spec_changed: self.spec_changed, ..observe::observe(ctx, plan, run, cache) };
         let clusters = cache.connections.clusters(&ctx.controller.clusters);
         streams::follow_logs(&cache.streams, ctx, run, &clusters);
         artifacts::start_readers(&cache.artifacts, ctx, run, &clusters, false);
         let plan = plan.as_deref().map_err(|error| &**error);
         let decision = match &self.missing {
-            Some(missing) => soak_engine::wait_for_template(run, missing, observations, machine::now()),
+            Some(Missing::Template(missing)) => {
+                soak_engine::wait_for_template(run, missing, observations, machine::now())
+            }
+            Some(Missing::Plan(planning)) => soak_engine::wait_for_plan(run, planning, observations, machine::now()),
             None => soak_engine::decide(plan, run, &observations, machine::now()),
         };
         if let Ok(plan) = plan {

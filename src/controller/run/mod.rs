@@ -30,7 +30,7 @@ use super::driver::{
 use crate::controller::watched::run::CachedRun;
 use cache::{BACKOFF, RunCache};
 use context::RunContext;
-use machine::RunReconciler;
+use machine::{Missing, RunReconciler};
 use prepare::{
     plans::PlanResult,
     template::{self, ResolveError},
@@ -138,7 +138,7 @@ async fn report_waiting(ctx: &RunContext, run: &CachedRun, error: &OutOfMemory) 
 
 /// Returns the plan of a run. A salvaged spec has no phases, so its error comes from the stored one.
 fn plan_of(ctx: &RunContext, run: &SoakRun, cached: &CachedRun) -> PlanResult {
-    let may_be_salvaged = run.spec.phases.is_empty() && run.spec.template_ref.is_none();
+    let may_be_salvaged = run.spec.phases.is_empty() && !run.spec.needs_resolution();
     match may_be_salvaged.then(|| cached.spec_error()).flatten() {
         Some(error) => Err(Arc::new(error)),
         None => ctx.plans.get(run),
@@ -197,8 +197,12 @@ async fn reconcile_run(
             Err(ResolveError::Invalid(error)) => (run, Err(Arc::new(error))),
             Err(ResolveError::Missing(event)) => {
                 let error = PlanError::new("spec.templateRef", &event.message);
-                missing = Some(event);
+                missing = Some(Missing::Template(event));
                 (run, Err(Arc::new(error)))
+            }
+            Err(ResolveError::Planning(planning)) => {
+                missing = Some(Missing::Plan(planning));
+                (run, Err(Arc::new(PlanError::new("spec.test", "the test has no plan yet"))))
             }
             Err(ResolveError::Api(error)) => return Err(api_error(error)),
             Err(ResolveError::Store(error)) => return Err(ReconcileError::Store(error)),

@@ -112,7 +112,9 @@ impl ScheduleReconciler<'_> {
                 spec
             }
         };
-        run_blocking(|| Plan::parse(&spec).map(drop)).map_err(invalid_template)
+        let check_test = |test| soak_generator::check_test(test).map_err(|refusal| refusal.in_spec());
+        run_blocking(|| spec.test.as_deref().map_or(Ok(()), check_test).and_then(|()| Plan::check(&spec).map(drop)))
+            .map_err(invalid_template)
     }
 
     /// Creates a run. An existing run of this schedule counts as created.

@@ -148,15 +148,13 @@ impl RunPhase {
         match self {
             // One decision can start and finish the validation.
             Self::Pending => matches!(next, Self::Validating) || Self::Validating.may_become(next),
-            Self::Validating => {
-                matches!(next, Self::SettingUp | Self::Running | Self::Succeeded | Self::Failed | Self::Aborted)
-            }
+            Self::Validating => matches!(next, Self::SettingUp | Self::Running) || next.is_final(),
             // One decision can start and finish a cleanup that has no steps.
             Self::SettingUp | Self::CoolingDown => matches!(next, Self::Running | Self::CleaningUp) || next.is_final(),
             Self::Running => matches!(next, Self::CoolingDown | Self::CleaningUp) || next.is_final(),
             Self::CleaningUp => next.is_final(),
             Self::Succeeded | Self::Failed | Self::Inconclusive | Self::Aborted => {
-                matches!(next, Self::Pending | Self::Validating | Self::Failed)
+                matches!(next, Self::Pending | Self::Validating | Self::Failed | Self::Inconclusive)
             }
         }
     }
@@ -352,6 +350,9 @@ pub struct RunState {
     /// Consequences of careful repairs that didn't help. Unset before the first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after_repair: Option<AfterRepair>,
+    /// Plan of `spec.test`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub test_plan: Option<Box<crate::status::test_plan::TestPlan>>,
     /// Copy of `spec.criteria.notTested`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,

@@ -21,3 +21,4 @@ pub mod soakschedule;
 pub mod soaksearch;
 pub mod soaktemplate;
 pub mod step;
+pub mod test;

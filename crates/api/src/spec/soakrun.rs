@@ -194,12 +194,16 @@ pub enum SuspendedTimePolicy {
 )]
 #[serde(remote = "Self", rename_all = "camelCase")]
 #[x_kube(validation = (
-    "has(self.cycles) || has(self.duration) || has(self.templateRef)",
+    "has(self.cycles) || has(self.duration) || has(self.templateRef) || has(self.test)",
     "cycles or duration is required"
 ))]
 #[x_kube(validation = (
-    "has(self.templateRef) || (has(self.phases) && self.phases.size() > 0)",
-    "phases or templateRef is required"
+    "has(self.templateRef) || has(self.test) || (has(self.phases) && self.phases.size() > 0)",
+    "phases or templateRef is required, or test"
+))]
+#[x_kube(validation = (
+    "!has(self.test) || !(has(self.phases) && self.phases.size() > 0 || has(self.loads) || has(self.monitors) || has(self.injections) || has(self.cycles) || has(self.duration))",
+    "phases, loads, monitors, injections, cycles and duration must not be set together with test, which plans them; use its options"
 ))]
 #[x_kube(validation = (
     "!has(self.roles) || self.roles.all(role, has(self.clusters) && self.clusters.exists(cluster, cluster.name == self.roles[role]))",
@@ -219,6 +223,9 @@ pub struct SoakRunSpec {
     pub service_account_name: String,
     /// Template that provides all fields that are not set here. `parameters` then sets the parameters of the template.
     pub template_ref: Option<TemplateRef>,
+    /// Test of a workload. The operator plans its load, faults and checks when a run attempt starts, and shows them in `status.plan`. Tests
+    /// of one workload run one at a time. Fields that would replace a part of the test, such as `phases`, must not be set.
+    pub test: Option<Box<super::test::TestSpec>>,
     /// Number of cycles to run, up to 1,000,000. `cycles` or `duration` is required. If both are set, the run ends when the first limit is
     /// reached.
     #[schemars(range(min = 1, max = 1_000_000))]
@@ -342,6 +349,11 @@ pub struct SoakRunSpec {
 }
 
 impl SoakRunSpec {
+    /// Returns whether the operator executes another spec, to which it resolves this one when a run attempt starts.
+    pub const fn needs_resolution(&self) -> bool {
+        self.template_ref.is_some() || self.test.is_some()
+    }
+
     /// Returns the readable fields of a spec that doesn't parse, or `None` if it has no service account. Only the admission policy rejects
     /// values such as `cooldown: 5 minutes`, and a cluster can lack it.
     ///
@@ -352,6 +364,6 @@ impl SoakRunSpec {
         let account = fields.get(ACCOUNT)?.clone();
         let parse = |spec| crate::renames::parse::<Self>(spec).ok();
         fields.retain(|name, value| parse(serde_json::json!({ACCOUNT: account, name: value})).is_some());
-        Some(Self { phases: Vec::new(), template_ref: None, ..parse(fields.into())? })
+        Some(Self { phases: Vec::new(), template_ref: None, test: None, ..parse(fields.into())? })
     }
 }

@@ -6,3 +6,4 @@ pub mod condition;
 pub mod injection;
 pub mod run;
 pub mod search;
+pub mod test_plan;

@@ -83,6 +83,8 @@ struct StoredStatus {
     /// Up to 12 findings and gaps, the most important one first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     findings: Vec<FindingStatus>,
+    /// Plan of `spec.test`.
+    plan: Option<Box<super::test_plan::TestPlan>>,
     /// Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     joins_baseline: bool,
@@ -324,6 +326,7 @@ impl StoredStatus {
             success_rate: status.success_rate.clone(),
             checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
             findings: status.findings.iter().map(Into::into).collect(),
+            plan: status.test_plan.clone(),
             joins_baseline: status.joins_baseline(),
             roles: roles.clone(),
             role_swaps: status.role_swaps,

@@ -40,8 +40,7 @@ impl Decision<'_, '_> {
             let is_planned = self.checks_each_name() && self.load.totals.requests.contains_key(name);
             let name = if is_planned { name.clone() } else { String::new() };
             // A release can fix an operation, so any status shows that the load reaches the old version.
-            let is_status = |it: &String| cause::to_status(it).or_else(|| cause::to_grpc_code(it)).is_some();
-            let has_reached = self.release.is_some() && tally.causes.keys().any(is_status);
+            let has_reached = self.release.is_some() && tally.causes.keys().any(|cause| is_status(cause));
             *self.load.first_requests.entry(name).or_default() |= tally.successes() > 0 || has_reached;
         }
     }
@@ -108,12 +107,19 @@ impl Decision<'_, '_> {
             [] if is_complete => {}
             [_, ..] if is_complete && elapsed >= FAILING_TIME || is_done => {
                 let message = describe_failing(&failing, failing.len() < first.len());
-                return self.fail(&format!("{message}{}", self.describe_error()));
+                let hint = self.plan.spec.connection_hint.as_ref().filter(|_| !self.has_got_response());
+                let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+                return self.fail(&format!("{message}{}{hint}", self.describe_error()));
             }
             _ => return,
         }
         self.load.has_worked = true;
         self.load.first_requests.clear();
+    }
+
+    fn has_got_response(&self) -> bool {
+        let totals = [self.load.totals.total(), self.added.total()];
+        totals.iter().any(|it| it.successes() > 0 || it.causes.keys().any(|cause| is_status(cause)))
     }
 
     fn check_start(&mut self) {
@@ -152,6 +158,10 @@ impl Decision<'_, '_> {
         let error = self.added.last_error.as_ref().or(self.load.totals.last_error.as_ref());
         error.map_or_else(String::new, |error| format!(": {error}"))
     }
+}
+
+fn is_status(name: &str) -> bool {
+    cause::to_status(name).or_else(|| cause::to_grpc_code(name)).is_some()
 }
 
 /// Names the requests that have never succeeded. If others have, the load can do without them.

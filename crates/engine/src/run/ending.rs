@@ -169,6 +169,7 @@ pub(super) fn finish(phase: RunPhase, status: &mut RunState, context: &mut Conte
     if status.phase.is_final() {
         return;
     }
+    let phase = super::planning::spare_service(phase, status);
     status.phase = phase;
     status.finished_at = Some(context.now);
     status.current_section = None;

@@ -23,6 +23,7 @@ pub(crate) mod mutex;
 pub(crate) mod notifications;
 pub(crate) mod objects;
 pub(crate) mod phase;
+pub(crate) mod planning;
 pub(crate) mod records;
 pub(crate) mod section;
 pub(crate) mod step;
@@ -65,6 +66,9 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     let (attempt, had_spec) = (status.attempt, !status.spec_digest.is_empty());
     if !prepare_attempt(&plan.digest, status, context) {
         return;
+    }
+    if let Some(test_plan) = context.observations.test_plan.as_ref().filter(|_| !had_spec) {
+        status.test_plan = Some(test_plan.clone());
     }
     if status.attempt != attempt || !had_spec {
         status.roles.clone_from(&plan.clusters.roles);
@@ -273,7 +277,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
             // The end of the pod is an event, but its node can be lost.
             return context.wake(context.now + POD_CHECK_INTERVAL);
         }
-        if !mutex::acquire(plan, status, context) {
+        if !mutex::acquire(plan.mutex.as_ref(), status, context) {
             return;
         }
         status.started_at = Some(context.now);
@@ -416,7 +420,8 @@ fn validate(status: &mut RunState, context: &mut Context<'_>) {
 
 /// Returns whether the run has waited too long for a missing object or permission. In this case, the run fails.
 fn has_waited_too_long(reason: &Reason, message: &str, status: &mut RunState, context: &mut Context<'_>) -> bool {
-    let since = status.queued_at.unwrap_or(context.now);
+    // A test is planned only after it has its mutex.
+    let since = status.queued_at.max(status.mutex.as_ref().and_then(|it| it.acquired_at)).unwrap_or(context.now);
     let is_overdue = context.has_reached(since + VALIDATION_TIMEOUT);
     if is_overdue {
         terminate(status, reason, message, context);

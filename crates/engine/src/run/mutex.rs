@@ -4,18 +4,18 @@
 
 use crate::Context;
 use soak_api::{RunState, checkpoint::MutexStatus, names::event};
-use soak_plan::{Effect, MutexObservation, ObjectEventType, Plan};
+use soak_plan::{Effect, MutexObservation, ObjectEventType};
 
 /// Returns whether the run can start, because it holds its mutex or needs none. Otherwise, requests the mutex.
-pub(crate) fn acquire(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) -> bool {
+pub(crate) fn acquire(name: Option<&String>, status: &mut RunState, context: &mut Context<'_>) -> bool {
     // The previous run attempt may have had another mutex.
-    if status.mutex.as_ref().is_some_and(|mutex| plan.mutex.as_ref() != Some(&mutex.name)) {
+    if status.mutex.as_ref().is_some_and(|mutex| name != Some(&mutex.name)) {
         if !release(status, context) {
             return false;
         }
         status.mutex = None;
     }
-    let Some(name) = &plan.mutex else { return true };
+    let Some(name) = name else { return true };
     let mutex = status.mutex.get_or_insert_with(|| MutexStatus { name: name.clone(), ..MutexStatus::default() });
     match &context.observations.mutex {
         MutexObservation::Held => {

@@ -308,6 +308,7 @@ impl World {
         };
         let arrived = |record: &RecordRef| self.records.contains(&(record.section, record.cycle, status.attempt));
         Observations {
+            test_plan: None,
             signals: self.signals.clone(),
             since: self.restarted_at,
             outdated_steps: self.outdated_steps.clone(),

@@ -275,7 +275,7 @@ pub(super) fn final_phase(status: &RunState) -> RunPhase {
         Reason::Aborted | Reason::Deleted => RunPhase::Aborted,
         Reason::CriteriaMet | Reason::DryRunSucceeded if is_restored => RunPhase::Succeeded,
         Reason::Inconclusive | Reason::NoBaseline if is_restored => RunPhase::Inconclusive,
-        _ => RunPhase::Failed,
+        _ => crate::run::planning::spare_service(RunPhase::Failed, status),
     }
 }
 

@@ -14,7 +14,7 @@ use crate::input::{
     schema,
 };
 pub use kinds::Kinds;
-pub use roles::{render, scalar};
+pub use roles::{render, render_test_accounts};
 use soak_api::{FailureInjectionSpec, SoakRunSpec, SoakSearch, spec::soakschedule::SoakScheduleSpec};
 use soak_expr::Scope;
 use soak_plan::{

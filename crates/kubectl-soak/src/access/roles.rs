@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::{Account, Kinds};
-use soak_api::{permission::Permission, text::printable};
+use soak_api::{
+    permission::Permission,
+    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT},
+    text::printable,
+};
+use soak_generator::yaml::scalar;
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 const NODE_PROXY: &str =
@@ -38,6 +41,22 @@ pub fn render(accounts: &[Account], kinds: &Kinds) -> String {
         }
     }
     text.replace("---\n---\n", "---\n")
+}
+
+/// Returns the service accounts for tests and their schedules. Their `ClusterRole`s come with the chart, so an upgrade keeps them current.
+pub fn render_test_accounts(namespace: &str) -> String {
+    let account = |name: &str| {
+        let (metadata, namespace) = (metadata(name, Some(namespace)), scalar(namespace));
+        format!(
+            "---\napiVersion: v1\nkind: ServiceAccount\n{metadata}automountServiceAccountToken: false\n\
+             ---\napiVersion: {RBAC}/v1\nkind: RoleBinding\n{metadata}\
+             roleRef: {{apiGroup: {RBAC}, kind: ClusterRole, name: {name}}}\n\
+             subjects: [{{kind: ServiceAccount, name: {name}, namespace: {namespace}}}]\n"
+        )
+    };
+    comment("The ClusterRoles need the chart value rbac.testAccounts: true.")
+        + &account(TEST_ACCOUNT)
+        + &account(SCHEDULER_ACCOUNT)
 }
 
 fn notes(account: &Account, kinds: &Kinds) -> BTreeSet<String> {
@@ -115,20 +134,4 @@ fn metadata(name: &str, namespace: Option<&str>) -> String {
 
 fn comment(text: &str) -> String {
     format!("# {}\n", printable(&text.replace(['\n', '\u{2028}', '\u{2029}'], " ")))
-}
-
-/// Returns a string as YAML, with quotes unless kubectl reads it as the same string without them.
-pub fn scalar(text: &str) -> String {
-    const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
-    let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '/' | '_'))
-        && !KEYWORDS.contains(&text.to_ascii_lowercase().as_str());
-    if is_plain {
-        return text.to_owned();
-    }
-    // JSON keeps these characters, but YAML forbids them or reads them as line breaks.
-    let is_special =
-        |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}');
-    let escape = |c: char| if is_special(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
-    Value::from(text).to_string().chars().map(escape).collect()
 }

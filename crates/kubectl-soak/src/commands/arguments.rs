@@ -6,10 +6,11 @@ use clap::{Args, Parser, Subcommand};
 
 use super::{get, search, start};
 use crate::{
-    init::{Shape, WorkloadRef},
+    init::{Shape, check_values},
     output::print::DataFormat,
 };
 use soak_api::Duration;
+use soak_api::spec::test::WorkloadRef;
 
 const EXIT_CODES: &str = "Exit codes:
   0  The command succeeded. If it waits for a run, the run has succeeded. A search has an answer
@@ -352,6 +353,8 @@ pub(super) struct HistoryOptions {
 
 /// Options of `init`.
 #[derive(Debug, Args)]
+#[command(mut_args = check_values)]
+#[command(mut_arg("duration", |it| it.help(INIT_DURATION)), mut_arg("faults", |it| it.help(INIT_FAULTS)))]
 pub(super) struct InitOptions {
     /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
     pub(super) workload: WorkloadRef,
@@ -360,13 +363,22 @@ pub(super) struct InitOptions {
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub(super) schedule: Option<String>,
+    /// Print a few lines with `spec.test`, which the operator plans anew for each run. It has the defaults of the command test.
+    #[arg(long)]
+    pub(super) short: bool,
 }
+
+const INIT_DURATION: &str = "Duration of the run. A longer one finds slower leaks, and repeats the faults more often. All faults need 8m. Defaults to 5m, to about 16m with --faults all, and to about 10m with --new-image";
+const INIT_FAULTS: &str = "Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to restart,kill, and to no fault with --new-image";
 
 /// Options of `rbac`.
 #[derive(Debug, Args)]
 pub(super) struct RbacOptions {
+    /// Print the service accounts soak-test and soak-scheduler for the namespace instead, with bindings to the roles of the chart.
+    #[arg(long, conflicts_with_all = ["files", "filename", "set"])]
+    pub(super) test_accounts: bool,
     /// YAML or JSON files, directories with such files, or - for standard input.
-    #[arg(required_unless_present = "filename")]
+    #[arg(required_unless_present_any = ["filename", "test_accounts"])]
     pub(super) files: Vec<PathBuf>,
     /// Same as FILES, as in kubectl.
     #[arg(short, long, value_name = "FILE")]

@@ -9,7 +9,7 @@ use crate::{
     access::{self, Account, Kinds, Target},
     cluster::{Cluster, ClusterError},
     error::CliError,
-    init,
+    init::{Shape, ShortForm, Source},
     input::{
         manifest::{self, Manifest},
         runs::{self, Templates},
@@ -17,19 +17,30 @@ use crate::{
     },
     output::print::{print, warn},
 };
-use soak_api::SoakTemplate;
+use soak_api::{
+    SoakRunSpec, SoakTemplate,
+    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT, WorkloadRef},
+};
+use soak_generator::{Purpose, Soak, yaml};
 use soak_net::cluster::access::missing_permissions;
-use soak_plan::permissions::{Necessity, Requirement};
+use soak_plan::{
+    permissions::{Necessity, Requirement},
+    schedule::CronSchedule,
+};
 
 /// Prints the service accounts and roles that the objects in files need.
 pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Result<ExitCode, CliError> {
-    let RbacOptions { files, filename, service_account, set } = options;
-    let manifests = manifest::read(&[files, filename].concat())?;
+    let RbacOptions { test_accounts, files, filename, service_account, set } = options;
+    let manifests = if test_accounts { Vec::new() } else { manifest::read(&[files, filename].concat())? };
     let namespace = connection.namespace.clone();
     // Pipelines also write roles without a kubeconfig.
     let cluster = Cluster::connect(connection).await.ok();
     let namespace = namespace.or_else(|| Some(cluster.as_ref()?.namespace().to_owned()));
     let namespace = namespace.unwrap_or_else(|| Target::default().namespace);
+    if test_accounts {
+        print(&access::render_test_accounts(&namespace))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let target = Target { namespace, service_account, parameters: set };
     let (accounts, kinds) = read_accounts(&manifests, cluster.as_ref(), &target).await?;
     print(&access::render(&accounts, &kinds))?;
@@ -38,23 +49,23 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
 
 /// Soak for a workload, with its roles.
 pub(super) struct Generated {
-    pub(super) workload: init::Workload,
-    pub(super) soak: init::Soak,
+    pub(super) soak: Soak,
     pub(super) roles: String,
 }
 
 /// Generates a soak. `operator_arguments` are those that the user can see.
 pub(super) async fn generate(
     cluster: &Cluster,
-    workload: &init::WorkloadRef,
-    shape: &init::Shape,
+    workload: &WorkloadRef,
+    shape: &Shape,
+    purpose: &Purpose,
     operator_arguments: &[String],
 ) -> Result<Generated, CliError> {
-    let workload = Box::pin(init::Workload::read(cluster, workload, shape, operator_arguments)).await?;
-    let soak = init::Soak::new(&workload, shape)?;
+    let workload = Box::pin(shape.read(cluster, workload, operator_arguments)).await?;
+    let soak = Soak::new(&workload, &shape.options, purpose)?;
     let manifests = manifest::parse("the soak", &soak.manifest)?;
     let (mut accounts, kinds) = read_accounts(&manifests, Some(cluster), &Target::default()).await?;
-    if shape.test.is_some() {
+    if matches!(purpose, Purpose::Test { .. }) {
         for account in &mut accounts {
             drop_ungrantable(cluster, account, &kinds).await;
         }
@@ -65,16 +76,38 @@ pub(super) async fn generate(
             "warning: without ephemeral containers and metrics-server, the leak check needs the far-reaching permission nodes/proxy"
         ));
     }
-    Ok(Generated { workload, soak, roles })
+    Ok(Generated { soak, roles })
 }
 
 /// Prints a soak for a workload, and the commands that start it.
 pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
-    let shape = init::Shape { schedule: options.schedule.clone(), ..options.shape.clone() };
+    if options.short {
+        return Box::pin(print_short_form(cluster, options)).await;
+    }
+    let purpose = Purpose::Manifest { schedule: options.schedule.clone() };
     let operator_arguments = super::doctor::operator_arguments(cluster).await;
-    let Generated { soak, roles, .. } = generate(cluster, &options.workload, &shape, &operator_arguments).await?;
+    let Generated { soak, roles } =
+        Box::pin(generate(cluster, &options.workload, &options.shape, &purpose, &operator_arguments)).await?;
     print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
     soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn print_short_form(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
+    let InitOptions { workload, shape, schedule, .. } = options;
+    if let Some(Err(error)) = schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
+        return Err(CliError::InvalidWorkload(format!("--schedule: {}", error.problem)));
+    }
+    let form = ShortForm::read(cluster, workload, shape, Source::Service).await?;
+    let (name, namespace) = (soak_generator::short_name(&workload.name, None), cluster.namespace());
+    let config_map = format!("soak-{name}");
+    let test = Some(form.with_config_map(&config_map).into());
+    let spec = SoakRunSpec { service_account_name: TEST_ACCOUNT.into(), test, ..SoakRunSpec::default() };
+    if !form.files.is_empty() {
+        print(&yaml::config_map(&config_map, namespace, &form.files))?;
+    }
+    let object = yaml::Object { name: &name, namespace, schedule: schedule.as_deref() };
+    print(&object.render(&spec, SCHEDULER_ACCOUNT, &yaml::Comments::default()))?;
     Ok(ExitCode::SUCCESS)
 }
 

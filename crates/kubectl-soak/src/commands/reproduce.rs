@@ -128,7 +128,7 @@ fn trusted_spec(run: &SoakRun, records: &RunRecords, record: &CycleRecord) -> Re
     if record.environment.spec_digest != digest {
         return Err("the spec of the run has changed since this attempt; rerun the whole run instead".into());
     }
-    if run.spec.template_ref.is_none() || run::digest(&run.spec) == digest {
+    if !run.spec.needs_resolution() || run::digest(&run.spec) == digest {
         return Ok(json!(run.spec));
     }
     // The run has only a reference. The record of its resolved spec counts if the status has the same digest.

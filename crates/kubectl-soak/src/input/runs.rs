@@ -31,5 +31,8 @@ pub fn plan_run(spec: &Value, templates: &Templates) -> Result<Option<(SoakRunSp
         let Some(template) = templates.get(&reference.name) else { return Ok(None) };
         run = template::resolve(template, &run, &template::specified_fields(spec))?;
     }
-    Plan::parse(&run).map(|plan| Some((run, plan)))
+    if let Some(test) = &run.test {
+        soak_generator::check_test(test).map_err(|refusal| refusal.in_spec())?;
+    }
+    Plan::check(&run).map(|plan| Some((run, plan)))
 }

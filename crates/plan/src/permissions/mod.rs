@@ -8,6 +8,7 @@ mod requirement;
 mod rule;
 mod secrets;
 mod steps;
+mod test;
 #[cfg(test)]
 mod tests;
 
@@ -84,8 +85,18 @@ pub fn for_run(spec: &SoakRunSpec, plan: &Plan, scope: &Scope) -> Requirements {
             collector.add(&[verb], &Objects::referenced(&json!(snapshot.objects)));
         }
     }
+    if spec.test.is_some() {
+        test::add(&mut found.collector("spec.test", "", scope));
+    }
     add_baseline(&mut found.collector("spec.criteria.baseline", "", scope), spec);
     secrets::add(&mut found, spec, scope);
+    found
+}
+
+/// Returns the permissions that cover each test.
+pub fn for_test() -> Requirements {
+    let (mut found, scope) = (Requirements::default(), Scope::new());
+    test::add(&mut found.collector("spec.test", "", &scope));
     found
 }
 

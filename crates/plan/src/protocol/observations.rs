@@ -229,6 +229,8 @@ pub enum MutexObservation {
 /// Cluster state that the controller passes to the engine for a decision.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
+    /// Plan of `spec.test`, if this process has planned it.
+    pub test_plan: Option<Box<soak_api::status::test_plan::TestPlan>>,
     /// Time at which this process began to observe the run. All time before it counts as an outage.
     pub since: Option<DateTime<Utc>>,
     /// Periods in which the operator was paused, or its API server didn't answer.

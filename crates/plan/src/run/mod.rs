@@ -13,6 +13,7 @@ mod references;
 pub mod scope;
 mod steps;
 pub mod template;
+pub mod test;
 pub mod trace;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -137,12 +138,14 @@ impl Plan {
     ///
     /// Returns the first invalid field. Problems that only the API server can detect, such as unknown kinds and missing permissions, are
     /// not reported.
+    #[expect(clippy::too_many_lines, reason = "it names each field of the spec twice")]
     pub fn parse(spec: &SoakRunSpec) -> Result<Self, PlanError> {
         // The pattern has all fields, so that a new field of the spec doesn't compile until it is handled here.
         let SoakRunSpec {
             service_account_name: _,
-            // `crate::run::template` has already resolved the reference.
+            // The operator has already resolved these two. Before that, the spec has no phases.
             template_ref: _,
+            test: _,
             cycles,
             duration,
             active_deadline,

@@ -5,4 +5,5 @@
 pub(crate) mod baseline;
 pub(crate) mod plans;
 pub(crate) mod template;
+pub mod test;
 pub(crate) mod validation;

@@ -1,4 +1,4 @@
-//! Runs that refer to a template. The spec is resolved once for each run attempt and stored in an
+//! Runs that refer to a template or have a test. The spec is resolved once for each run attempt and stored in an
 //! [`ImmutableConfigMap`](soak_store::ImmutableConfigMap), so that later changes of the template don't affect
 //! the run.
 
@@ -7,11 +7,12 @@ use std::{collections::BTreeSet, sync::Arc};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
     Api, Resource, ResourceExt,
-    api::{Patch, PatchParams},
+    api::{DeleteParams, Patch, PatchParams},
 };
 use serde_json::json;
 use tracing::warn;
 
+use super::test;
 use crate::controller::run::{
     cache::RunCache,
     context::{RunContext, run_ref},
@@ -20,7 +21,9 @@ use crate::controller::run::{
 use soak_api::{
     RunState, SoakRun, SoakRunSpec, SoakTemplate, limits,
     names::{FINALIZER, event},
+    spec::soakrun::TemplateRef,
 };
+use soak_engine::Planning;
 use soak_limits::memory::CacheMemory;
 use soak_net::cluster::error::{Class, classify};
 use soak_plan::{
@@ -33,6 +36,8 @@ use soak_store::{ImmutableConfigMap, StoreError, StoredConfigMap};
 pub enum ResolveError {
     /// The template or a permission is missing.
     Missing(ObjectEvent),
+    /// The test has no plan yet.
+    Planning(Planning),
     /// The template or the spec is invalid.
     Invalid(PlanError),
     /// The API server rejected a request or did not respond.
@@ -46,9 +51,9 @@ pub enum ResolveError {
 ///
 /// `specified_fields` returns the names of the fields that the run sets, see [`template::specified_fields`].
 pub async fn resolve(
-    ctx: &RunContext,
+    ctx: &Arc<RunContext>,
     run: Arc<SoakRun>,
-    cache: &RunCache,
+    cache: &Arc<RunCache>,
     specified_fields: impl FnOnce() -> BTreeSet<String>,
 ) -> Result<Arc<SoakRun>, ResolveError> {
     let is_finished = |status: &RunState| {
@@ -59,14 +64,20 @@ pub async fn resolve(
     };
     if run.status.as_ref().is_some_and(is_finished) {
         cache.clear_resolved_spec();
+        cache.planner.forget();
         return Ok(run);
     }
-    let Some(reference) = run.spec.template_ref.clone() else { return Ok(run) };
+    if !run.spec.needs_resolution() {
+        return Ok(run);
+    }
+    if run.status.as_ref().is_some_and(|status| status.started_at.is_some() && !status.phase.is_final()) {
+        cache.planner.forget();
+    }
     let attempt = soak_engine::run_attempt(&run);
     let resolved = if let Some(spec) = cache.resolved_spec(attempt) {
         spec
     } else {
-        let spec = Arc::new(resolved_spec(ctx, &run, attempt, &reference.name, &specified_fields()).await?);
+        let spec = Arc::new(Box::pin(resolved_spec(ctx, &run, cache, &specified_fields())).await?);
         validate(ctx, &run, &spec).await?;
         cache_spec(cache, attempt, &spec);
         spec
@@ -95,7 +106,7 @@ pub async fn restore_spec(
         return Ok(None);
     };
     // The digest of a run with a template is that of the resolved spec, which the attempt keeps until the next rerun.
-    let is_unchanged = if run.spec.template_ref.is_some() || *has_earlier_digest {
+    let is_unchanged = if run.spec.needs_resolution() || *has_earlier_digest {
         run.spec.rerun_token == *started_token
     } else {
         *ctx.plans.digest(run) == **spec_digest
@@ -147,17 +158,19 @@ async fn validate(ctx: &RunContext, run: &SoakRun, spec: &SoakRunSpec) -> Result
         return Err(rejected(ctx, run, error));
     }
     let problem = format!("the resolved spec is invalid: {}", failure.message);
-    Err(ResolveError::Invalid(PlanError::new("spec.templateRef", problem)))
+    Err(ResolveError::Invalid(PlanError::new(
+        if run.spec.test.is_some() { "spec.test" } else { "spec.templateRef" },
+        problem,
+    )))
 }
 
 async fn resolved_spec(
-    ctx: &RunContext,
+    ctx: &Arc<RunContext>,
     run: &SoakRun,
-    attempt: u32,
-    template: &str,
+    cache: &Arc<RunCache>,
     specified_fields: &BTreeSet<String>,
 ) -> Result<SoakRunSpec, ResolveError> {
-    let namespace = run.namespace().unwrap_or_default();
+    let attempt = soak_engine::run_attempt(run);
     let reference = run_ref(run, attempt);
     let config_map = ImmutableConfigMap::resolved_spec(&reference);
     let is_new = is_new(run);
@@ -169,7 +182,7 @@ async fn resolved_spec(
         }
         other => ResolveError::Store(other),
     };
-    let found = config_map.get(ctx.controller.client.clone()).await.map_err(to_error)?;
+    let mut found = config_map.get(ctx.controller.client.clone()).await.map_err(to_error)?;
     let status = run.status.as_ref().filter(|status| status.attempt == attempt && !status.spec_digest.is_empty());
     if let (Some(found), Some(status)) = (&found, status) {
         let spec = parse_spec(&config_map, found)?;
@@ -179,24 +192,48 @@ async fn resolved_spec(
             Err(unexpected_spec(&config_map))
         };
     }
-    let templates: Api<SoakTemplate> = Api::namespaced(ctx.controller.client.clone(), &namespace);
-    let Some(template) = templates.get_opt(template).await.map_err(|error| rejected(ctx, run, error))? else {
-        let message = format!("SoakTemplate {template} does not exist in namespace {namespace}");
-        return Err(missing(ctx, run, event::NOT_FOUND, message));
-    };
-    let spec = template::resolve(&template.spec, &run.spec, specified_fields).map_err(ResolveError::Invalid)?;
+    let (template, mut spec) = apply_template(ctx, run, specified_fields).await?;
+    if let Some(test) = spec.test.as_deref() {
+        spec = test::poll(ctx, run, (&spec, test), cache).map_err(ResolveError::Planning)?.spec.clone();
+        // An earlier process has stored this plan, but has not written the status that would confirm it.
+        if found.take_if(|found| found.digest != digest_of(&spec)).is_some() {
+            let config_maps: Api<ConfigMap> = Api::namespaced(ctx.controller.client.clone(), &reference.namespace);
+            config_maps.delete(&config_map.name, &DeleteParams::default()).await.map_err(ResolveError::Api)?;
+        }
+    }
     // Another operator process may have created the ConfigMap, or the response to an earlier request was lost.
     let created = match found {
         Some(found) => found,
         None => config_map
-            .create(ctx.controller.client.clone(), &spec_config_map(&config_map, &template, &spec))
+            .create(ctx.controller.client.clone(), &spec_config_map(&config_map, template.as_ref(), &spec))
             .await
             .map_err(to_error)?,
     };
-    if created.digest != soak_api::records::digest(&serde_json::to_string(&spec).unwrap_or_default()) {
+    if created.digest != digest_of(&spec) {
         return Err(unexpected_spec(&config_map));
     }
     parse_spec(&config_map, &created)
+}
+
+/// Returns the template of a run, if it has one, and the spec that results from both.
+async fn apply_template(
+    ctx: &RunContext,
+    run: &SoakRun,
+    specified_fields: &BTreeSet<String>,
+) -> Result<(Option<SoakTemplate>, SoakRunSpec), ResolveError> {
+    let Some(TemplateRef { name }) = &run.spec.template_ref else { return Ok((None, run.spec.clone())) };
+    let namespace = run.namespace().unwrap_or_default();
+    let templates: Api<SoakTemplate> = Api::namespaced(ctx.controller.client.clone(), &namespace);
+    let Some(template) = templates.get_opt(name).await.map_err(|error| rejected(ctx, run, error))? else {
+        let message = format!("SoakTemplate {name} does not exist in namespace {namespace}");
+        return Err(missing(ctx, run, event::NOT_FOUND, message));
+    };
+    let spec = template::resolve(&template.spec, &run.spec, specified_fields).map_err(ResolveError::Invalid)?;
+    Ok((Some(template), spec))
+}
+
+fn digest_of(spec: &SoakRunSpec) -> String {
+    soak_api::records::digest(&serde_json::to_string(spec).unwrap_or_default())
 }
 
 /// Returns the error for a ConfigMap whose spec does not match the template. A user may have created it to execute
@@ -227,13 +264,17 @@ fn missing(ctx: &RunContext, run: &SoakRun, reason: &str, message: String) -> Re
     ResolveError::Missing(event)
 }
 
-fn spec_config_map(config_map: &ImmutableConfigMap<'_>, template: &SoakTemplate, spec: &SoakRunSpec) -> ConfigMap {
-    let text = serde_json::to_string(spec).unwrap_or_default();
-    let source =
-        json!({"name": template.name_any(), "uid": template.uid(), "generation": template.metadata.generation});
-    let digest = soak_api::records::digest(&text);
-    let mut result = config_map.manifest(text, digest);
-    result.data.get_or_insert_default().insert("template.json".to_owned(), source.to_string());
+fn spec_config_map(
+    config_map: &ImmutableConfigMap<'_>,
+    template: Option<&SoakTemplate>,
+    spec: &SoakRunSpec,
+) -> ConfigMap {
+    let mut result = config_map.manifest(serde_json::to_string(spec).unwrap_or_default(), digest_of(spec));
+    if let Some(template) = template {
+        let source =
+            json!({"name": template.name_any(), "uid": template.uid(), "generation": template.metadata.generation});
+        result.data.get_or_insert_default().insert("template.json".to_owned(), source.to_string());
+    }
     result
 }
 

@@ -131,7 +131,7 @@ pub async fn read_summary(ctx: &RunContext, run: &SoakRun) -> Result<Option<Summ
 
 /// Returns the spec to which the template of a run has resolved. Users can write its ConfigMap, so the status must have its digest.
 async fn resolved_spec(ctx: &RunContext, run: &SoakRun, status: &RunState) -> Result<Option<SoakRunSpec>, StoreError> {
-    if run.spec.template_ref.is_none() {
+    if !run.spec.needs_resolution() {
         return Ok(None);
     }
     let reference = run_ref(run, status.attempt);

@@ -93,6 +93,9 @@ pub struct LoadSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub template: Option<Value>,
+    /// Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
+    #[schemars(length(max = 512))]
+    pub connection_hint: Option<String>,
 }
 
 impl LoadSpec {

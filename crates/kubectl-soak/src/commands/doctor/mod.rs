@@ -256,7 +256,7 @@ async fn check_accounts(cluster: &Cluster, runs: &[SoakRun]) -> Findings {
     for run in current_runs(runs) {
         let run = cluster.resolve_run(run.clone()).await?;
         // The check of the runs reports an invalid spec.
-        let Ok(plan) = Plan::parse(&run.spec) else { continue };
+        let Ok(plan) = Plan::check(&run.spec) else { continue };
         let mut requirements = access::run_requirements(&run.spec, &plan, namespace).known;
         requirements.retain(|it| it.cluster.is_empty());
         requirements.sort_by_key(|it| it.necessity);

@@ -15,10 +15,6 @@ use crate::{
     output::print::warn,
 };
 
-/// Label that an operator requires by default, and its option for another one.
-const DEFAULT_LABEL: &str = "soak.dev/injection=allowed";
-const LABEL_OPTION: &str = "--injection-namespace-label=";
-
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(super) struct Consent {
     /// Start without asking. It is required without a terminal.
@@ -34,43 +30,57 @@ impl Consent {
         self.yes || io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
-    /// Asks what the options leave open, and then labels the namespace if it needs that. Returns false if the user has declined.
-    pub(super) async fn obtain(self, cluster: &Cluster, operator_arguments: &[String]) -> Result<bool, CliError> {
-        let label = operator_arguments.iter().find_map(|it| it.strip_prefix(LABEL_OPTION)).unwrap_or(DEFAULT_LABEL);
-        let (api, namespace) = (Api::<Namespace>::all(cluster.client()), cluster.namespace());
-        // Tenants can't always read their namespace. The operator then refuses the faults.
-        let found = api.get_metadata(namespace).await.ok();
-        let missing = label
-            .split_once('=')
-            .zip(found)
-            .filter(|((key, value), found)| found.labels().get(*key).is_none_or(|own| own != value));
-        let not_allowed = |cause: String| CliError::NotReady {
-            problem: format!("namespace {namespace} doesn't allow faults{cause}"),
-            fix: format!("kubectl label namespace {namespace} {label} --overwrite"),
-        };
-        if let Some(((key, _), found)) = &missing {
-            if let Some(own) = found.labels().get(*key) {
-                return Err(not_allowed(format!(", because it has the label {key}={own}")));
+    /// Asks what the options leave open, and then gives the namespace the label that it lacks. Returns false if the user has declined.
+    pub(super) async fn obtain(self, cluster: &Cluster, missing_label: Option<&str>) -> Result<bool, CliError> {
+        let namespace = cluster.namespace();
+        if let Some(label) = missing_label.filter(|_| !self.allow_faults) {
+            if self.yes {
+                return Err(not_allowed(cluster, label, ", and --allow-faults isn't given"));
             }
-            if self.yes && !self.allow_faults {
-                return Err(not_allowed(", and --allow-faults isn't given".into()));
-            }
-            if !self.allow_faults
-                && !ask(&format!("Namespace {namespace} doesn't allow faults yet. Give it the label {label}?"))
-            {
+            if !ask(&format!("Namespace {namespace} doesn't allow faults yet. Give it the label {label}?")) {
                 return Ok(false);
             }
         }
-        if !self.yes && !ask("Start the soak?") {
+        if !self.yes && !ask("Start the test?") {
             return Ok(false);
         }
-        if let Some(((key, value), _)) = missing {
-            let patch = Patch::Merge(json!({"metadata": {"labels": {key: value}}}));
-            let result = api.patch_metadata(namespace, &PatchParams::default(), &patch).await;
-            result.map_err(|error| not_allowed(format!(", and you can't label it: {}", ClusterError::from(error))))?;
+        if let Some(label) = missing_label {
+            add_label(cluster, label, &PatchParams::default()).await?;
             warn(format_args!("namespace/{namespace} labeled"));
         }
         Ok(true)
+    }
+}
+
+/// Checks that the user could give the namespace a label, and that it has no other value.
+pub(super) async fn check_label(cluster: &Cluster, label: &str) -> Result<(), CliError> {
+    let key = label.split_once('=').map_or(label, |(key, _)| key);
+    let namespace = Api::<Namespace>::all(cluster.client()).get_metadata(cluster.namespace()).await;
+    if let Some(own) = namespace.as_ref().ok().and_then(|it| it.labels().get(key)) {
+        return Err(not_allowed(cluster, label, &format!(", because it has the label {key}={own}")));
+    }
+    add_label(cluster, label, &PatchParams::default().dry_run()).await
+}
+
+async fn add_label(cluster: &Cluster, label: &str, parameters: &PatchParams) -> Result<(), CliError> {
+    let (key, value) = label.split_once('=').unwrap_or((label, ""));
+    let patch = Patch::Merge(json!({"metadata": {"labels": {key: value}}}));
+    match Api::<Namespace>::all(cluster.client()).patch_metadata(cluster.namespace(), parameters, &patch).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 403 => {
+            Err(not_allowed(cluster, label, ", and only an administrator can change that"))
+        }
+        Err(error) => {
+            Err(not_allowed(cluster, label, &format!(", and you can't label it: {}", ClusterError::from(error))))
+        }
+    }
+}
+
+fn not_allowed(cluster: &Cluster, label: &str, cause: &str) -> CliError {
+    let namespace = cluster.namespace();
+    CliError::NotReady {
+        problem: format!("namespace {namespace} doesn't allow faults{cause}"),
+        fix: format!("kubectl label namespace {namespace} {label} --overwrite"),
     }
 }
 

@@ -1,10 +1,11 @@
-//! `kubectl soak test`: generates the soak of `init`, starts it, and waits for its verdict as `wait` does.
+//! `kubectl soak test`: plans a test, starts it, and waits for its verdict as `wait` does.
 //!
-//! [`consent`] has all that happens before the first change, and [`objects`] creates and deletes. This folder may use the other commands.
+//! [`preparation`] and [`consent`] have all that happens before the first change, and [`objects`] creates and deletes. This folder may use the other commands.
 
 mod consent;
 mod interrupts;
 mod objects;
+mod preparation;
 
 use std::{path::PathBuf, pin::pin, process::ExitCode, time::Duration};
 
@@ -13,17 +14,18 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{
     control::{NO_VERDICT, wait_for_verdict},
     doctor,
-    rbac::{Generated, generate},
 };
 use crate::{
     cluster::{Cluster, ClusterError},
     error::CliError,
-    init::{Shape, Test, WorkloadRef},
+    init::{Shape, check_values},
     output::print::{print, warn},
 };
 use consent::Consent;
 use interrupts::Interrupts;
 use objects::Objects;
+use preparation::Prepared;
+use soak_api::spec::test::WorkloadRef;
 use soak_net::cluster::error::{ApiFailure, Class};
 
 /// Exit code without the consent of the user.
@@ -38,6 +40,7 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 
 /// Options of `test`.
 #[derive(Debug, clap::Args)]
+#[command(mut_args = check_values)]
 pub(super) struct Options {
     /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
     workload: WorkloadRef,
@@ -45,9 +48,6 @@ pub(super) struct Options {
     shape: Shape,
     #[command(flatten)]
     consent: Consent,
-    /// End the run at its first finding.
-    #[arg(long)]
-    fail_fast: bool,
     /// Maximum time to wait, such as 30m. After it, the run is aborted.
     #[arg(long)]
     timeout: Option<soak_api::Duration>,
@@ -57,21 +57,20 @@ pub(super) struct Options {
 }
 
 pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Options { workload, shape, consent, fail_fast, timeout, report } = options;
-    let suffix = std::iter::repeat_with(|| fastrand::digit(36)).take(5).collect();
-    let shape = Shape { test: Some(Test { suffix, stops_on_finding: fail_fast }), ..shape };
-    let operator_arguments = doctor::operator_arguments(cluster).await;
-    let Generated { workload, soak, roles } = generate(cluster, &workload, &shape, &operator_arguments).await?;
-    let objects = Objects::new(cluster, workload.owner(), &format!("{roles}---\n{}", soak.manifest))?;
+    let Options { workload, shape, consent, timeout, report } = options;
+    let Prepared { plan, objects } = preparation::prepare(cluster, &workload, &shape).await?;
+    if let Some(label) = &plan.required_label {
+        consent::check_label(cluster, label).await?;
+    }
     warn(format_args!("Context {}, namespace {}.", cluster.context(), cluster.namespace()));
-    soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
+    for line in soak_generator::describe_plan(&plan) {
+        warn(format_args!("{line}"));
+    }
     if !consent.is_possible() {
         warn(format_args!("error: nothing was changed, because there is no terminal to ask on; to agree, add --yes"));
         return Ok(ExitCode::from(NO_CONSENT));
     }
-    doctor::check_before_start(cluster).await?;
-    objects.check().await?;
-    if !consent.obtain(cluster, &operator_arguments).await? {
+    if !consent.obtain(cluster, plan.required_label.as_deref()).await? {
         warn(format_args!("Nothing was changed."));
         return Ok(ExitCode::from(NO_CONSENT));
     }

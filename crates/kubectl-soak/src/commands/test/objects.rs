@@ -14,14 +14,13 @@ use super::POLL_INTERVAL;
 use crate::{
     cluster::{self, Cluster, ClusterError},
     error::CliError,
-    input::manifest,
     output::print::warn,
 };
 use soak_api::{
     SoakRun,
     names::{FINALIZER, label},
     records::digest,
-    spec::owner::Owner,
+    spec::{owner::Owner, test::TEST_ACCOUNT},
     text,
 };
 use soak_limits::clock;
@@ -55,14 +54,13 @@ pub(super) struct Objects<'a> {
 }
 
 impl<'a> Objects<'a> {
-    pub(super) fn new(cluster: &'a Cluster, workload: Owner, yaml: &str) -> Result<Self, CliError> {
-        let mut manifests: Vec<Value> = manifest::parse("the soak", yaml)?.into_iter().map(|it| it.value).collect();
+    pub(super) fn new(cluster: &'a Cluster, workload: Owner, mut manifests: Vec<Value>) -> Self {
         let run = manifests.last().and_then(|run| run["metadata"]["name"].as_str()).unwrap_or_default().to_owned();
         for metadata in manifests.iter_mut().map(|manifest| &mut manifest["metadata"]) {
             metadata["labels"][label::TEST] = label_value(&workload).into();
             metadata["annotations"][label::TEST_RUN] = format!("{}/{run}", cluster.namespace()).into();
         }
-        Ok(Self { cluster, workload, run, manifests })
+        Self { cluster, workload, run, manifests }
     }
 
     /// Checks that no other soak disturbs the workload, and that the user may create all objects.
@@ -91,14 +89,23 @@ impl<'a> Objects<'a> {
         let parameters = PostParams { dry_run, field_manager: Some("kubectl-soak".into()) };
         let created = match self.api(&resource, object.namespace()).create(&parameters, &object).await {
             Err(kube::Error::Api(status)) if status.code == 403 => {
-                let Owner { kind: own, name } = &self.workload;
+                let namespace = self.cluster.namespace();
+                let is_for_roles = group == RBAC || kind == "ServiceAccount";
                 return Err(CliError::NotReady {
-                    problem: format!("you can't create the {kind} of the soak: {}", text::cut(&status.message, 1_024)),
-                    fix: format!(
-                        "ask for these permissions, or let an administrator apply the output of kubectl soak init {}/{name} -n {}",
-                        own.to_lowercase(),
-                        self.cluster.namespace()
-                    ),
+                    problem: if is_for_roles {
+                        format!(
+                            "namespace {namespace} lacks the service account {TEST_ACCOUNT}, and you can't create a {kind} in its place"
+                        )
+                    } else {
+                        format!("you can't create the {kind} of the test: {}", text::cut(&status.message, 1_024))
+                    },
+                    fix: if is_for_roles {
+                        format!(
+                            "ask an administrator to install the chart with rbac.testAccounts=true and {namespace} in rbac.tenantNamespaces. If that list is [\"*\"], they also apply the output of kubectl soak rbac --test-accounts -n {namespace}"
+                        )
+                    } else {
+                        format!("ask an administrator for the role edit in namespace {namespace}")
+                    },
                 });
             }
             result => result.map_err(CliError::api)?,
@@ -123,7 +130,11 @@ impl<'a> Objects<'a> {
     /// Returns an error if an active run acts on the workload, and is older than this one.
     async fn check_alone(&self) -> Result<(), CliError> {
         let mut runs = self.cluster.list_runs("").await?;
-        runs.retain(|run| is_active(run) && serde_json::to_value(&run.spec).is_ok_and(|it| names(&it, &self.workload)));
+        runs.retain(|run| {
+            is_active(run)
+                && !run.spec.dry_run
+                && serde_json::to_value(&run.spec).is_ok_and(|it| names(&it, &self.workload))
+        });
         let oldest =
             runs.iter().min_by_key(|run| (run.creation_timestamp(), run.name_any())).map(ResourceExt::name_any);
         let Some(other) = oldest.filter(|name| *name != self.run) else { return Ok(()) };
@@ -143,6 +154,7 @@ impl<'a> Objects<'a> {
             None => object.creation_timestamp().is_some_and(|at| now - at.0.as_second() > CREATION_SECONDS),
         })
         .await;
+        runs.retain(|run| !run.spec.dry_run);
         runs.sort_by_key(|run| Reverse(run.creation_timestamp()));
         for run in runs.iter().skip(KEPT_RUNS - 1).filter(|run| !needs_roles(run)) {
             delete(&self.cluster.raw_runs(false), &run.name_any(), run.uid()).await;

@@ -1,0 +1,230 @@
+//! Decisions from which the spec and the plan of a soak follow.
+
+use crate::{
+    Purpose, TestOptions, Workload,
+    faults::{self, Faults},
+    options::{self, OptionsExt},
+    ports::{self, NoPort},
+    quota,
+    release::Release,
+    timetable::Timetable,
+    traffic::Traffic,
+};
+use soak_api::{spec::load::MAX_CONNECTION_RATE, status::test_plan::LeftOut, text};
+use soak_plan::schedule::CronSchedule;
+
+/// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
+const RATE_PER_REPLICA: u32 = 50;
+/// The same for connections without requests. Real clients of databases and queues keep their connections.
+const CONNECTIONS_PER_REPLICA: u32 = 5;
+/// Number of requests per second that one worker sends over connections that it keeps.
+const RATE_PER_WORKER: u32 = 2_000;
+/// Number of replicas beyond which the default rate doesn't grow.
+const MAX_LOADED_REPLICAS: u64 = 4;
+/// Number of replicas above which a `podUsage` monitor can't cover all pods during a restart.
+pub(crate) const MAX_MEASURED_REPLICAS: u64 = 12;
+/// The same for a `podLogs` monitor.
+pub(crate) const MAX_LOGGED_REPLICAS: u64 = 30;
+/// Maximum number of pods that get the faults of a cycle. The clients of many pods would add up in a shared database.
+const MAX_TARGETS: u64 = 4;
+/// Maximum length of the name of a workload in the names of the generated objects.
+const MAX_NAME: usize = 40;
+
+const HEADLESS: &str = "clients keep the old addresses of a headless Service";
+
+pub(crate) struct Design<'a> {
+    pub(crate) workload: &'a Workload,
+    pub(crate) options: &'a TestOptions,
+    pub(crate) purpose: &'a Purpose,
+    /// Name of the run.
+    pub(crate) name: String,
+    pub(crate) rate: u32,
+    /// Requests to the workload, or the reason why the soak has no load.
+    pub(crate) traffic: Result<Traffic, String>,
+    pub(crate) release: Option<Release>,
+    pub(crate) faults: Faults,
+    pub(crate) times: Timetable,
+}
+
+impl<'a> Design<'a> {
+    pub(crate) fn new(workload: &'a Workload, options: &'a TestOptions, purpose: &'a Purpose) -> Result<Self, String> {
+        options::check_options(options).map_err(|refusal| refusal.0)?;
+        if let Purpose::Manifest { schedule: Some(schedule) } = purpose {
+            CronSchedule::parse(schedule, None).map_err(|error| format!("--schedule: {}", error.problem))?;
+        }
+        if workload.replicas() == 0 {
+            return Err(format!(
+                "{} {} has no pods; if Argo Rollouts or Flagger manages it, follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md), and otherwise scale it up",
+                workload.kind, workload.name
+            ));
+        }
+        let suffix = if let Purpose::Test { suffix, .. } = purpose { suffix.as_deref() } else { None };
+        let name = short_name(&workload.name, suffix);
+        let traffic = choose_traffic(workload, options, &name)?;
+        let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
+        let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
+        let rate = options.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
+        let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
+        let release = release.map_err(|problem| format!("--new-image: {problem}"))?;
+        let is_test = matches!(purpose, Purpose::Test { .. });
+        let selection = match &options.faults[..] {
+            // A release replaces the pods anyway.
+            [] if release.is_some() => Vec::new(),
+            [] if is_test => faults::select(&["all"])?,
+            [] => faults::select(&["restart", "kill"])?,
+            names => faults::select(names)?,
+        };
+        let faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
+        let times = Timetable::new(options.duration, &faults, release.is_some(), is_test).map_err(|minimum| {
+            let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
+            format!("--duration: must be at least {minimum}{cause}")
+        })?;
+        let design = Self { workload, options, purpose, name, rate, traffic, release, faults, times };
+        design.check_start()?;
+        Ok(design)
+    }
+
+    fn check_start(&self) -> Result<(), String> {
+        let shortages = quota::find_shortages(self);
+        if self.is_test() && !shortages.is_empty() {
+            return Err(format!("{}; raise the quota, or make room in it", shortages.join(", and ")));
+        }
+        match self.left_out().into_iter().find(|it| it.is_denied && self.options.strict) {
+            Some(denied) => Err(format!("--strict: the test can't include {}; {}", denied.describe(), denied.fix)),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) const fn is_test(&self) -> bool {
+        matches!(self.purpose, Purpose::Test { .. })
+    }
+
+    pub(crate) fn schedule(&self) -> Option<&str> {
+        if let Purpose::Manifest { schedule } = self.purpose { schedule.as_deref() } else { None }
+    }
+
+    pub(crate) const fn has_load(&self) -> bool {
+        self.traffic.is_ok() || self.workload.script.is_some()
+    }
+
+    /// Returns the name of the ConfigMap with the script.
+    pub(crate) fn script_name(&self) -> String {
+        let existing = self.workload.script.as_ref().and_then(|script| script.config_map.clone());
+        existing.unwrap_or_else(|| format!("soak-{}", self.name))
+    }
+
+    pub(crate) fn workers(&self) -> u32 {
+        match &self.traffic {
+            _ if self.workload.script.is_some() => 1,
+            Ok(traffic) => self.rate.div_ceil(if traffic.is_tcp() { MAX_CONNECTION_RATE } else { RATE_PER_WORKER }),
+            Err(_) => 0,
+        }
+    }
+
+    /// Returns the most pods that get a fault of clients or of the network.
+    pub(crate) fn max_targets(&self) -> u64 {
+        self.workload.max_targets.min(MAX_TARGETS)
+    }
+
+    /// Returns whether the workload can get new pods.
+    pub(crate) const fn creates_pods(&self) -> bool {
+        self.faults.replaces_pods() || !self.faults.repeated.is_empty() || self.release.is_some()
+    }
+
+    pub(crate) const fn inspects(&self) -> bool {
+        self.workload.inspection_obstacle.is_none()
+    }
+
+    /// Returns the parts that the verdict names as not tested.
+    pub(crate) fn gaps(&self) -> Vec<LeftOut> {
+        let mut parts = self.faults.omitted.clone();
+        let mut add = |part: String, reason: String, fix: &str| {
+            parts.push(LeftOut { part, reason, fix: fix.into(), is_denied: false });
+        };
+        if let Ok(Traffic { neighbor: Some(pod), address, .. }) = &self.traffic {
+            add(
+                "whether the responses come from this workload".into(),
+                format!("{address} also sends requests to pods such as {pod}"),
+                "give the workload a Service of its own",
+            );
+        }
+        if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.workload.script) {
+            add("the responses of the release".into(), cause.clone(), faults::ADD_LOAD);
+        }
+        let others = self.workload.other_containers();
+        if let Some(main) = self.workload.container().filter(|_| !others.is_empty()) {
+            let noun = if others.len() == 1 { "container" } else { "containers" };
+            add(
+                format!("leaks and logs of the {noun} {}", others.join(", ")),
+                format!("only {} is inspected", main.name),
+                "to test another one, select it with --container",
+            );
+        }
+        if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.workload.can_read_usage) {
+            parts.push(faults::without_inspector("leaks", obstacle));
+        }
+        parts
+    }
+
+    /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so that is no gap.
+    pub(crate) fn left_out(&self) -> Vec<LeftOut> {
+        let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.workload.can_read_usage);
+        let detail = obstacle.map(|it| faults::without_inspector("leaks of the heap, sockets and threads", it));
+        self.gaps().into_iter().chain(detail).collect()
+    }
+
+    /// Returns why even a flawless program loses requests while its pods are replaced.
+    pub(crate) fn outage(&self) -> Option<&'static str> {
+        match self.workload.replicas() {
+            _ if !self.has_load() || !self.faults.replaces_pods() => None,
+            1 => Some("there is only one pod"),
+            _ => self.is_headless().then_some(HEADLESS),
+        }
+    }
+
+    /// Returns the same for the rollouts of a release.
+    pub(crate) fn rollout_outage(&self) -> Option<&'static str> {
+        if !self.has_load() || self.release.is_none() {
+            return None;
+        }
+        if self.workload.updates_with_outage() {
+            Some("the update strategy leaves no ready pod")
+        } else {
+            self.is_headless().then_some(HEADLESS)
+        }
+    }
+
+    pub(crate) fn is_headless(&self) -> bool {
+        self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless)
+    }
+
+    pub(crate) fn has_growth_check(&self) -> bool {
+        !self.inspects() && self.workload.can_read_usage && self.workload.replicas() <= MAX_MEASURED_REPLICAS
+    }
+
+    pub(crate) fn has_log_monitor(&self) -> bool {
+        self.workload.replicas() <= MAX_LOGGED_REPLICAS
+    }
+}
+
+/// Returns the name of a workload for the names of other objects, with an end that makes it unique.
+pub fn short_name(workload: &str, suffix: Option<&str>) -> String {
+    let suffix = suffix.map(|suffix| format!("-{suffix}")).unwrap_or_default();
+    let name = text::head(workload, MAX_NAME - suffix.len()).replace('.', "-");
+    format!("{}{suffix}", name.trim_end_matches('-'))
+}
+
+/// Returns the requests, or else why there are none. The outer error says that the options need a port that the workload lacks.
+fn choose_traffic(workload: &Workload, options: &TestOptions, name: &str) -> Result<Result<Traffic, String>, String> {
+    Ok(match ports::choose(workload, options.port.as_deref(), options.has_paths(workload)) {
+        Err(problem) if options.port.is_some() => return Err(format!("--port: {problem}")),
+        Err(problem) if !options.paths.is_empty() => return Err(format!("--path: {problem}")),
+        Err(problem) if workload.description.is_some() => return Err(format!("--openapi: {problem}")),
+        _ if options.rate == Some(0) => Err("--rate is 0".into()),
+        Err(problem @ NoPort::Ambiguous(_)) if options.new_image.is_some() && workload.script.is_none() => {
+            return Err(format!("--new-image: {problem}, or test the release without a load with --rate 0"));
+        }
+        Err(problem) => Err(problem.to_string()),
+        Ok(port) => Ok(Traffic::new(workload, &port, options, name)?),
+    })
+}

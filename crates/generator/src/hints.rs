@@ -1,0 +1,290 @@
+//! Sentences that tell the user what a generated soak does, what it leaves out, and how to start it.
+
+use crate::{
+    Design, container,
+    design::{MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS},
+    faults,
+    options::OptionsExt,
+    quota,
+    release::Release,
+    timetable::Timetable,
+    traffic::{Request, Traffic},
+    weaknesses,
+    yaml::on_one_line,
+};
+use soak_api::{
+    Duration,
+    gitops::Tool,
+    records::digest,
+    spec::test::WorkloadRef,
+    status::test_plan::{LeftOut, TestPlan},
+    text,
+};
+use soak_findings::words;
+
+/// Maximum number of the notes of a plan, and the maximum length of each of its strings.
+const MAX_NOTES: usize = 16;
+const MAX_TEXT: usize = 400;
+/// Maximum length of a request in a plan.
+const MAX_REQUEST: usize = 120;
+/// Maximum number of operations that a hint names for one reason. The manifest lists all.
+const MAX_NAMED: usize = 3;
+
+/// Returns the lines that a user reads before agreeing to a test.
+pub fn describe_plan(plan: &TestPlan) -> Vec<String> {
+    let WorkloadRef { kind, name, .. } = &plan.workload_ref;
+    let minutes = plan.duration.map_or(0, |duration| duration.as_std().as_secs().div_ceil(60));
+    let pods = words::counted(plan.replicas.unwrap_or(0).into(), "pod");
+    let [container, image] = [&plan.container, &plan.image].map(|it| it.as_deref().unwrap_or_default());
+    let mut lines = plan.notes.clone();
+    lines.extend(
+        plan.left_out.iter().map(|it| format!("The test leaves out {}. To include it, {}.", it.describe(), it.fix)),
+    );
+    lines.push(format!(
+        "For about {minutes} minutes, this tests {kind} {name} ({pods}, container {container}, {image}). It:"
+    ));
+    if let Some((rate, address)) = plan.rate.zip(plan.address.as_ref()) {
+        let start = format!("  - sends {rate} requests per second to {address}:");
+        match &plan.requests[..] {
+            [only] => lines.push(format!("{start} {only}")),
+            all => lines.extend([start].into_iter().chain(all.iter().map(|request| format!("      {request}")))),
+        }
+    }
+    lines.extend(plan.actions.iter().map(|action| format!("  - {action}")));
+    lines.iter().map(|line| on_one_line(line)).collect()
+}
+
+impl Design<'_> {
+    pub(crate) fn hints(&self) -> Vec<String> {
+        if self.is_test() {
+            return describe_plan(&self.plan());
+        }
+        let gaps = self.gaps().into_iter().map(|gap| format!("The soak doesn't test {}.", gap.describe()));
+        self.notes().into_iter().chain(gaps).chain(self.commands()).map(|hint| on_one_line(&hint)).collect()
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let shortages = quota::find_shortages(self).into_iter().map(|shortage| format!("Warning: {shortage}."));
+        let parts = [
+            weaknesses::find(self),
+            self.describe(),
+            self.describe_omissions(),
+            self.describe_release(),
+            self.describe_faults(),
+        ];
+        shortages.chain(parts.concat()).collect()
+    }
+
+    pub(crate) fn plan(&self) -> TestPlan {
+        let workload = self.workload;
+        let cut = |text: &String| text::cut(text, MAX_TEXT);
+        let traffic = self.traffic.as_ref().ok();
+        let requests = traffic.filter(|_| workload.script.is_none()).map(Traffic::titles).unwrap_or_default();
+        let mut plan = TestPlan {
+            workload_ref: WorkloadRef { api_version: None, kind: workload.kind, name: workload.name.clone() },
+            replicas: workload.replicas().try_into().ok(),
+            container: workload.container().map(|container| cut(&container.name)),
+            image: workload.container().and_then(|container| container.image.as_ref().map(cut)),
+            address: traffic.map(|traffic| traffic.usual_address.clone()),
+            requests: requests.iter().map(|request| text::cut(request, MAX_REQUEST)).collect(),
+            rate: (!requests.is_empty()).then_some(self.rate),
+            faults: self.faults.in_order().iter().map(|fault| fault.name.into()).collect(),
+            duration: Some(Duration::from_secs(self.times.total_seconds)),
+            actions: self.actions(),
+            notes: self.notes().iter().take(MAX_NOTES).map(cut).collect(),
+            left_out: self
+                .left_out()
+                .into_iter()
+                .map(|it| LeftOut { part: cut(&it.part), reason: cut(&it.reason), ..it })
+                .collect(),
+            required_label: None,
+            digest: None,
+        };
+        let agreed = (&plan.address, &requests, plan.rate, &plan.faults, &plan.actions, &plan.container);
+        plan.digest = Some(digest(&serde_json::json!(agreed).to_string()));
+        plan
+    }
+
+    /// Says what the soak sends, and what it leaves out.
+    fn describe(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(match (&self.workload.script, &self.traffic) {
+            (Some(script), traffic) => {
+                let files: Vec<&str> = script.files.keys().map(String::as_str).collect();
+                let target = traffic.as_ref().map_or("its own URLs", |traffic| &traffic.base_url);
+                Some(format!("The script gets {target}, and these files of its directory: {}.", files.join(", ")))
+            }
+            // The plan of a test has the requests.
+            (None, Ok(traffic)) => (!self.is_test() || traffic.is_tcp()).then(|| traffic.describe()),
+            (None, Err(cause)) => Some(format!("The soak sends no load and tests no work, because {cause}.")),
+        });
+        let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
+        if is_http && self.workload.script.is_none() && !self.options.has_paths(self.workload) {
+            lines.push(
+                "That path tests little of the application. Name the requests of your users with --path or --openapi."
+                    .into(),
+            );
+        }
+        let requests = self.traffic.as_ref().ok().and_then(Traffic::http_requests);
+        for name in requests.into_iter().flat_map(|requests| &requests.unfilled) {
+            lines.push(format!(
+                "Warning: the load sends {{{name}}} with its braces. Give it values, as with --parameter {name}=1..100."
+            ));
+        }
+        lines.extend(
+            self.outage()
+                .or_else(|| self.rollout_outage())
+                .map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")),
+        );
+        if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.is_test()) {
+            lines.push(if self.has_growth_check() {
+                format!("The leak check sees only the working set and names no function, because {obstacle}.")
+            } else {
+                format!("The soak has no leak check, because {obstacle}, and podUsage covers at most {MAX_MEASURED_REPLICAS} replicas.")
+            });
+        }
+        if self.workload.inspection_obstacle.is_none() && container::is_jvm_without_tmp(self.workload) {
+            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add --ignore heap.".into());
+        }
+        if !self.has_log_monitor() {
+            lines.push(format!(
+                "The soak searches no logs, because a monitor covers at most {MAX_LOGGED_REPLICAS} replicas."
+            ));
+        }
+        lines
+    }
+
+    fn describe_release(&self) -> Vec<String> {
+        let Some(release @ Release { old_image, image, .. }) = &self.release else { return Vec::new() };
+        let minutes = self.times.total_seconds.div_ceil(60);
+        let mut lines = vec![
+            format!(
+                "The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."
+            ),
+            "Caution: the rollback restores the image, but no data that the new one has migrated.".into(),
+            match release.gitops {
+                Some(Tool { name, feature }) => {
+                    format!("Warning: {name} manages the workload. Suspend its {feature}, or the run is inconclusive.")
+                }
+                None => "Pause GitOps that would undo the rollout.".into(),
+            },
+        ];
+        let kinds = [("init container", &release.init_containers), ("container", &release.containers)];
+        let all: Vec<String> =
+            kinds.iter().flat_map(|(kind, names)| names.iter().map(move |name| format!("{kind} {name}"))).collect();
+        if all.len() > 1 {
+            lines.push(format!(
+                "These have the old image, so they all get the new one, and their migrations really run: {}.",
+                all.join(", ")
+            ));
+        }
+        if self.schedule().is_some() {
+            lines.push(format!(
+                "Warning: each run of the schedule tests this one release. When the workload no longer has {old_image}, the runs end without a verdict."
+            ));
+        }
+        lines
+    }
+
+    /// Returns a sentence for each reason why operations of the description are left out.
+    fn describe_omissions(&self) -> Vec<String> {
+        let describe = |(reason, operations): (&String, &Vec<String>)| {
+            let named = operations[..operations.len().min(MAX_NAMED)].join(", ");
+            let others = operations.len().saturating_sub(MAX_NAMED);
+            let others = if others == 0 { String::new() } else { format!(" and {others} more") };
+            format!("The load leaves out {named}{others}, because {reason}.")
+        };
+        self.traffic.iter().flat_map(|traffic| &traffic.omissions).map(describe).collect()
+    }
+
+    /// Returns the operations that these sentences only count.
+    pub(crate) fn list_omissions(&self) -> Vec<String> {
+        let omissions = self.traffic.iter().flat_map(|traffic| &traffic.omissions);
+        let long = omissions.filter(|(_, operations)| operations.len() > MAX_NAMED);
+        let list = |(reason, operations): (&String, &Vec<String>)| {
+            let items: Vec<String> = operations.iter().map(|operation| format!("  {operation}")).collect();
+            [vec![format!("The load leaves these out, because {reason}:")], items].concat()
+        };
+        long.flat_map(list).collect()
+    }
+
+    fn describe_faults(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        if self.options.faults.is_empty() && (!self.is_test() || self.release.is_some()) && self.has_load() {
+            lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
+        }
+        if !self.faults.repeated.is_empty() && self.release.is_none() && !self.is_test() {
+            let Timetable { cycles, total_seconds, .. } = self.times;
+            let minutes = total_seconds.div_ceil(60);
+            let cycles = words::counted(cycles, "cycle");
+            lines.push(format!("The soak has {cycles} of faults, and takes about {minutes} minutes."));
+        }
+        if !self.faults.clients().is_empty() {
+            lines.push(
+                "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
+                    .into(),
+            );
+        }
+        for image in self.workload.moving_images().into_iter().filter(|_| self.creates_pods()) {
+            let is_old = self.release.as_ref().is_some_and(|release| release.old_image == image);
+            let effect = if is_old { ", and the run ends without a verdict" } else { "" };
+            lines.push(format!(
+                "Warning: new pods pull {image} again. If that tag has moved, the first restart deploys what it names now{effect}."
+            ));
+        }
+        lines
+    }
+
+    /// Says all that a test does to the workload, besides its requests.
+    fn actions(&self) -> Vec<String> {
+        let Self { workload, faults, .. } = self;
+        let mut actions = Vec::new();
+        if workload.script.is_some() {
+            actions.push("runs your script".to_owned());
+        }
+        if self.traffic.as_ref().is_ok_and(|traffic| traffic.own_service.is_some()) {
+            actions.push("creates a Service for that time, which selects only these pods".into());
+        }
+        if self.inspects() {
+            actions.push("inspects the pods, with a signal to a JVM or Node.js".into());
+        }
+        if !faults.repeated.is_empty() {
+            actions
+                .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
+            actions.push("replaces pods that don't recover from a fault, one at a time".into());
+        }
+        if self.release.is_some() {
+            actions.push("replaces all pods three times".into());
+        }
+        if faults.restart.is_some() {
+            actions.push("restarts all pods".into());
+        }
+        if faults.kill.is_some() {
+            actions.push(match workload.killed_pods() {
+                1 => "deletes 1 pod".into(),
+                pods => format!("deletes up to {pods} pods at once, if their disruption budget allows it then"),
+            });
+        }
+        actions
+    }
+
+    fn commands(&self) -> Vec<String> {
+        let (name, namespace) = (&self.name, &self.workload.namespace);
+        let command = if self.schedule().is_some() { "trigger" } else { "wait" };
+        let effect = if self.release.is_some() {
+            "replaces the pods of the workload three times"
+        } else if self.faults.replaces_pods() {
+            "restarts the workload and deletes its pods"
+        } else {
+            "disturbs the pods"
+        };
+        vec![
+            "This manifest is for Git and for your own changes. To only get a verdict, use kubectl soak test.".into(),
+            format!("The soak {effect}. To start it, save it as soak.yaml, and then:"),
+            format!(
+                "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
+            ),
+            "  kubectl apply -f soak.yaml".into(),
+            format!("  kubectl soak {command} {name} -n {namespace} --report report"),
+        ]
+    }
+}

@@ -1,0 +1,105 @@
+//! Plans the test of a workload: its load, faults, monitors and checks. The operator, `kubectl soak test` and `init` all use it.
+//!
+//! Facts about a [`Workload`] and the options go in, and a [`Soak`] with a typed spec and a plan comes out. `design` makes all decisions,
+//! `spec` turns them into a spec, and `hints` into words. This crate does no I/O and reads no clock.
+
+mod container;
+mod dependencies;
+mod design;
+mod faults;
+mod hints;
+mod neighbors;
+pub mod openapi;
+mod options;
+mod policies;
+mod ports;
+mod quota;
+mod release;
+mod requests;
+mod spec;
+#[cfg(test)]
+mod tests;
+pub mod text_file;
+mod timetable;
+mod traffic;
+mod weaknesses;
+mod workload;
+pub mod yaml;
+
+use design::Design;
+use soak_api::{
+    SoakRunSpec,
+    spec::test::{TestOptions, WorkloadKind},
+    status::test_plan::TestPlan,
+};
+
+pub use design::short_name;
+pub use hints::describe_plan;
+pub use options::{check_fault, check_options, check_pattern, check_test, name_fields};
+pub use workload::{NetworkMode, Pods, Script, Tool, Workload};
+
+/// Reason why a workload can't have a test with some options. It names options as the command does.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Refusal(pub String);
+
+impl Refusal {
+    /// Returns the same for a user who has written `spec.test`.
+    pub fn in_spec(&self) -> soak_plan::PlanError {
+        let message = name_fields(&self.0);
+        match message.split_once(": ").filter(|_| self.0.starts_with("--")) {
+            Some((field, problem)) => soak_plan::PlanError::new(field, problem),
+            None => soak_plan::PlanError::new("spec.test", message),
+        }
+    }
+}
+
+/// Use of a soak, on which its defaults depend.
+#[derive(Clone, Debug)]
+pub enum Purpose {
+    /// Manifest that a user keeps and edits, with the cron schedule that starts it.
+    Manifest { schedule: Option<String> },
+    /// Test that starts now.
+    Test {
+        /// End of the names of its objects, which makes them unique.
+        suffix: Option<String>,
+        /// Name of its service account, unless it gets one of its own.
+        service_account: Option<String>,
+        /// Whether it is compared with earlier runs.
+        has_baseline: bool,
+    },
+}
+
+/// Generated soak, without its roles.
+pub struct Soak {
+    /// Name of the run, and the end of the names of its other objects.
+    pub name: String,
+    pub spec: SoakRunSpec,
+    pub plan: TestPlan,
+    /// Weaknesses of the workload, what the soak does, and how to start it.
+    pub hints: Vec<String>,
+    /// Comment with the hints.
+    pub header: String,
+    /// YAML of the run or the schedule with a comment for each part, after the ConfigMap of its script.
+    pub manifest: String,
+}
+
+impl Soak {
+    pub fn new(workload: &Workload, options: &TestOptions, purpose: &Purpose) -> Result<Self, Refusal> {
+        let design = Design::new(workload, options, purpose).map_err(Refusal)?;
+        let (spec, comments) = spec::build(&design);
+        let (plan, hints) = (design.plan(), design.hints());
+        let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
+        let comment = |line: &String| format!("# {}\n", yaml::on_one_line(line));
+        let header = [&title].into_iter().chain(&hints).map(comment).collect();
+        let footer: String = design.list_omissions().iter().map(comment).collect();
+        let files = workload
+            .script
+            .as_ref()
+            .map(|script| yaml::config_map(&design.script_name(), &workload.namespace, &script.files));
+        let object = yaml::Object { name: &design.name, namespace: &workload.namespace, schedule: design.schedule() };
+        let scheduler = format!("soak-{}-scheduler", design.name);
+        let manifest = files.unwrap_or_default() + &object.render(&spec, &scheduler, &comments) + &footer;
+        Ok(Self { name: design.name, spec, plan, hints, header, manifest })
+    }
+}

@@ -1,0 +1,177 @@
+//! Meaning and limits of the options.
+
+use std::sync::LazyLock;
+
+use regex::{Captures, Regex, RegexBuilder};
+
+use crate::{
+    Refusal, TestOptions, Workload, faults,
+    requests::{Varying, find_placeholders},
+};
+use soak_api::spec::{
+    criteria::MAX_ACCEPTED_CHANGES,
+    test::{Method, TestSpec},
+};
+
+/// Maximum number and length of the exceptions of a monitor.
+const MAX_IGNORED: usize = 16;
+const MAX_IGNORED_BYTES: usize = 160;
+/// Maximum size of a compiled pattern.
+const MAX_PATTERN_BYTES: usize = 1 << 20;
+
+/// Checks what doesn't depend on the workload.
+pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
+    for (option, values) in [("--ignore", &options.ignore), ("--ignore-log", &options.ignore_log)] {
+        if values.len() > MAX_IGNORED || values.iter().any(|value| value.len() > MAX_IGNORED_BYTES) {
+            return Err(Refusal(format!(
+                "{option}: must be given at most {MAX_IGNORED} times, with at most {MAX_IGNORED_BYTES} bytes"
+            )));
+        }
+    }
+    for pattern in &options.ignore_log {
+        check_pattern(pattern).map_err(|problem| Refusal(format!("--ignore-log: {problem}")))?;
+    }
+    if options.accept.len() > MAX_ACCEPTED_CHANGES {
+        return Err(Refusal(format!("--accept: must be given at most {MAX_ACCEPTED_CHANGES} times")));
+    }
+    if !options.accept.is_empty() && options.new_image.is_none() {
+        return Err(Refusal("--accept: requires --new-image".into()));
+    }
+    if !options.faults.is_empty() {
+        faults::select(&options.faults).map_err(Refusal)?;
+    }
+    Ok(())
+}
+
+/// Checks a test without its workload. The parser of the command line has the same rules for its options.
+pub fn check_test(test: &TestSpec) -> Result<(), Refusal> {
+    let TestSpec { options, openapi, k6, locust, .. } = test;
+    let (has_openapi, has_script) = (openapi.is_some(), k6.is_some() || locust.is_some());
+    let of_requests = [
+        ("--path", !options.paths.is_empty()),
+        ("--rate", options.rate.is_some()),
+        ("--token-from", options.token_from.is_some()),
+        ("--header-from", !options.headers_from.is_empty()),
+        ("--openapi", has_openapi),
+        ("--locust", k6.is_some() && locust.is_some()),
+    ];
+    if let Some((option, _)) = of_requests.iter().find(|(_, is_set)| *is_set && has_script) {
+        return Err(Refusal(format!("{option}: must not be set together with a script")));
+    }
+    let of_operations = [
+        ("--methods", !options.methods.is_empty()),
+        ("--include", !options.include.is_empty()),
+        ("--exclude", !options.exclude.is_empty()),
+        ("--base-path", options.base_path.is_some()),
+        ("--parameter", !options.parameters.is_empty() && options.paths.is_empty()),
+    ];
+    if let Some((option, _)) = of_operations.iter().find(|(_, is_set)| *is_set && !has_openapi) {
+        return Err(Refusal(format!("{option}: requires --openapi")));
+    }
+    if options.image.is_some() && !has_script {
+        return Err(Refusal("--image: requires --k6 or --locust; to test a release, use --new-image".into()));
+    }
+    if openapi.as_ref().is_some_and(|it| it.path.is_some() == it.config_map_key_ref.is_some()) {
+        return Err(Refusal("--openapi: must have exactly one of path and configMapKeyRef".into()));
+    }
+    check_options(options)
+}
+
+/// Checks one item of `--faults`, and returns it.
+pub fn check_fault(name: &str) -> Result<String, String> {
+    faults::find(name.trim().trim_start_matches('-')).map(|_| name.to_owned())
+}
+
+/// Checks a value of `--ignore-log`, and returns it.
+pub fn check_pattern(text: &str) -> Result<String, String> {
+    match RegexBuilder::new(text).size_limit(MAX_PATTERN_BYTES).build() {
+        Ok(pattern) if pattern.is_match("") => Err("must not match every line".into()),
+        Ok(_) => Ok(text.to_owned()),
+        Err(error) => Err(format!("must be a regular expression: {error}")),
+    }
+}
+
+/// Replaces the options in a message with the fields of `spec.test` that stand for them.
+pub fn name_fields(message: &str) -> String {
+    const FIELDS: [(&str, &str); 24] = [
+        ("accept", "accept"),
+        ("base-path", "basePath"),
+        ("container", "container"),
+        ("duration", "duration"),
+        ("exclude", "exclude"),
+        ("fail-fast", "failFast"),
+        ("faults", "faults"),
+        ("header-from", "headersFrom"),
+        ("ignore", "ignore"),
+        ("ignore-log", "ignoreLog"),
+        ("image", "image"),
+        ("include", "include"),
+        ("k6", "k6"),
+        ("locust", "locust"),
+        ("methods", "methods"),
+        ("new-image", "newImage"),
+        ("openapi", "openapi"),
+        ("parameter", "parameters"),
+        ("path", "paths"),
+        ("port", "port"),
+        ("rate", "rate"),
+        ("strict", "strict"),
+        ("token-from", "tokenFrom"),
+        ("worker-label", "workerLabels"),
+    ];
+    static OPTION: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\B--([a-z0-9-]+)").expect("the pattern is constant"));
+    let rename = |found: &Captures<'_>| match FIELDS.iter().find(|(option, _)| *option == &found[1]) {
+        Some((_, field)) => format!("spec.test.{field}"),
+        None => found[0].to_owned(),
+    };
+    OPTION.replace_all(message, rename).into_owned()
+}
+
+/// Questions about the options.
+pub(crate) trait OptionsExt {
+    /// Returns whether the user has named the requests.
+    fn has_paths(&self, workload: &Workload) -> bool;
+    /// Returns the values that the user has given a parameter.
+    fn values_of(&self, name: &str) -> Option<Varying>;
+    /// Returns whether a path has a placeholder with a name.
+    fn is_in_path(&self, name: &str) -> bool;
+    fn methods(&self) -> &[Method];
+    /// Returns the names of the headers whose values come from Secrets.
+    fn secret_headers(&self) -> Vec<&str>;
+}
+
+impl OptionsExt for TestOptions {
+    fn has_paths(&self, workload: &Workload) -> bool {
+        !self.paths.is_empty() || workload.description.is_some()
+    }
+
+    fn values_of(&self, name: &str) -> Option<Varying> {
+        let given = self.parameters.iter().filter(|it| it.name == name);
+        let values: Vec<String> = given.map(|it| it.value.clone()).collect();
+        match &values[..] {
+            [] => None,
+            [only] if let Some((min, max)) = parse_range(only) => Some(Varying::Range(min, max)),
+            _ => Some(Varying::Choice(values)),
+        }
+    }
+
+    fn is_in_path(&self, name: &str) -> bool {
+        self.paths.iter().flat_map(|path| find_placeholders(path)).any(|(_, own)| own == name)
+    }
+
+    fn methods(&self) -> &[Method] {
+        if self.methods.is_empty() { &[Method::Get, Method::Head] } else { &self.methods }
+    }
+
+    fn secret_headers(&self) -> Vec<&str> {
+        let token = self.token_from.as_ref().map(|_| "Authorization");
+        self.headers_from.iter().map(|header| header.name.as_str()).chain(token).collect()
+    }
+}
+
+/// Returns both ends of a range such as `1..100`, which includes them.
+fn parse_range(text: &str) -> Option<(i64, i64)> {
+    let (min, max) = text.split_once("..")?;
+    Some((min.parse().ok()?, max.parse().ok()?)).filter(|(min, max)| min <= max)
+}

@@ -1,0 +1,61 @@
+//! What the workers of a load need to start and to reach the service in a namespace with policies.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::{api::networking::v1::NetworkPolicy, apimachinery::pkg::api::resource::Quantity};
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+use crate::{TestOptions, Workload};
+use soak_api::{names::label, spec::load::default_resources, text};
+use soak_expr::parse_quantity;
+
+/// Returns the requests and limits of a worker: the defaults, moved into the bounds of the `LimitRange`s.
+pub(crate) fn worker_resources(workload: &Workload, is_script: bool) -> Value {
+    let mut resources = default_resources(is_script);
+    let items = workload.limit_ranges.iter().filter_map(|range| range.spec.as_ref()).flat_map(|spec| &spec.limits);
+    for item in items.filter(|item| ["Container", "Pod"].contains(&&*item.type_)) {
+        for (name, scale, unit) in [("cpu", 1e3, "m"), ("memory", 1.0, "")] {
+            let bound = |list: &Option<BTreeMap<String, Quantity>>| parse_quantity(&list.as_ref()?.get(name)?.0);
+            let (min, max) = (bound(&item.min).unwrap_or(0.0), bound(&item.max).unwrap_or(f64::INFINITY));
+            let own = |list: &str| resources[list][name].as_str().and_then(parse_quantity).unwrap_or(0.0);
+            let (old_request, old_limit) = (own("requests"), own("limits"));
+            let limit = old_limit.max(min).min(max);
+            let by_ratio = bound(&item.max_limit_request_ratio).map_or(0.0, |ratio| limit / ratio);
+            let request = old_request.max(min).max(by_ratio).min(limit);
+            for (list, old, new) in [("requests", old_request, request), ("limits", old_limit, limit)] {
+                if (new - old).abs() > 1e-9 {
+                    resources[list][name] = format!("{}{unit}", (new * scale - 1e-6).ceil()).into();
+                }
+            }
+        }
+    }
+    resources
+}
+
+/// Returns the changes to the pod of a worker, which must be able to run wherever the workload does.
+pub(crate) fn worker_template(workload: &Workload, options: &TestOptions) -> Option<Value> {
+    let mut template = Value::Null;
+    for label in &options.worker_labels {
+        template["metadata"]["labels"][&label.name] = label.value.as_str().into();
+    }
+    if let Some(tolerations) = workload.pod().and_then(|pod| pod.tolerations.as_ref()).filter(|it| !it.is_empty()) {
+        template["spec"]["tolerations"] = json!(tolerations);
+    }
+    Some(template).filter(|template| !template.is_null())
+}
+
+/// Returns advice for a load that can't connect, if a `NetworkPolicy` limits who reaches the pods.
+pub(crate) fn connection_hint(workload: &Workload, pod_port: i32) -> Option<String> {
+    let isolates = |policy: &&NetworkPolicy| {
+        let Some(spec) = &policy.spec else { return false };
+        spec.policy_types.as_ref().is_none_or(|types| types.iter().any(|it| it == "Ingress"))
+            && spec.pod_selector.as_ref().is_none_or(|selector| workload.is_selected_by(selector))
+    };
+    let name = workload.network_policies.iter().find(isolates)?.name_any();
+    Some(format!(
+        "the NetworkPolicy {} selects the pods; to admit the load, add this to its ingress: {{from: [{{podSelector: {{matchExpressions: [{{key: {}, operator: Exists}}]}}}}], ports: [{{port: {pod_port}}}]}}",
+        text::cut(&name, 100),
+        label::WORKER
+    ))
+}

@@ -1,0 +1,144 @@
+//! Phases with the faults of clients and of the network, and the calm times around them.
+
+use serde_json::{Value, json};
+
+use super::{
+    Builder, LOAD, escape,
+    steps::{self, calm_phase, phase, sleep},
+};
+use crate::{
+    Design,
+    faults::{Action, Fault, Faults},
+    timetable::{PAUSE_SECONDS, RECONNECT_SECONDS},
+    traffic::Request,
+};
+use soak_api::{
+    Duration, Phase, Step, StepBody,
+    spec::{
+        failureinjection::{Recovery, TargetOrder, TargetSelector},
+        fault::{ClientBehavior, ConnectionFault},
+        phase::{FaultPolicy, Repair, RepairStrategy},
+        step::SleepStep,
+    },
+};
+
+const CLIENT_FAULTS: &str = "client-faults";
+const NETWORK_FAULTS: &str = "network-faults";
+/// Duration of a stall or a reset.
+const OUTAGE: Duration = Duration::from_secs(15);
+const EXPLANATION: [&str; 4] = [
+    "After each fault, the load must be back to normal within 90 s, and the monitor `pods` compares what the pods hold with the time before.",
+    "Requests may fail during a fault, and the pods may log errors that they survive. You can delete any of these steps.",
+    "A fault that leaves something occurs again at once. One that has caused a finding doesn't.",
+    "Pods that don't recover fail the run. The load pauses, and if that doesn't help, they are replaced one at a time.",
+];
+
+/// Returns the names of the phases in which requests may fail because of a fault.
+pub(super) fn names(faults: &Faults) -> Vec<&'static str> {
+    let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
+    all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name).collect()
+}
+
+impl Builder<'_> {
+    /// Returns the phases. `first` and `last` are the conditions for these cycles.
+    pub(super) fn fault_phases(&mut self, first: Option<&String>, last: Option<&String>) -> Vec<Phase> {
+        let Design { faults, times, .. } = self.design;
+        for (name, line) in names(faults).first().into_iter().flat_map(|name| EXPLANATION.map(|line| (name, line))) {
+            self.comment(&format!("phases/{name}"), line);
+        }
+        let mut all = Vec::from_iter(self.fault_phase(CLIENT_FAULTS, &faults.clients()));
+        if times.rest_seconds > 0 {
+            self.comment(
+                "phases/rest",
+                "Shows whether the pods release what the clients have left, and lets a leak grow before a broken connection can clear it.",
+            );
+            all.push(calm_phase("rest", first, times.rest_seconds));
+        }
+        if let Some(mut network) = self.fault_phase(NETWORK_FAULTS, &faults.network()) {
+            self.comment(
+                "phases/network-faults/steps/reconnect",
+                "A few more requests can meet a connection that these faults have broken.",
+            );
+            network.steps.push(sleep("reconnect", RECONNECT_SECONDS));
+            all.push(network);
+        }
+        all.extend(self.calm_end(last));
+        all
+    }
+
+    fn fault_phase(&mut self, name: &str, faults: &[&Fault]) -> Option<Phase> {
+        for fault in faults {
+            self.comment(&format!("phases/{name}/steps/{}", fault.name), fault.description);
+        }
+        let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault)).collect();
+        let repair = Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) };
+        (!steps.is_empty()).then(|| Phase {
+            fault_policy: Some(FaultPolicy::Adaptive),
+            on_not_recovered: Some(repair.into()),
+            ..phase(name, None, steps)
+        })
+    }
+
+    fn fault_step(&self, fault: &Fault) -> Step {
+        let (workload, most) = (self.design.workload, self.design.max_targets());
+        let target = if workload.replicas() <= most {
+            TargetSelector { percent: Some(100), ..self.pods() }
+        } else {
+            TargetSelector { count: most.try_into().ok(), order: Some(TargetOrder::Oldest), ..self.pods() }
+        };
+        let mut template =
+            json!({"target": target, "recovery": Recovery { load: Some(LOAD.into()), ..Recovery::default() }});
+        match fault.action {
+            Action::Connections(connections) => {
+                let mode = workload.network_mode.to_string();
+                template["network"] =
+                    json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode});
+                // Dead connections last until the load has recovered.
+                if connections != ConnectionFault::Dead {
+                    template["duration"] = json!(OUTAGE);
+                }
+            }
+            Action::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
+            Action::Restart | Action::Kill => {}
+        }
+        steps::inject(fault.name, template)
+    }
+
+    /// Returns the fields of a `clients` fault. Its clients copy the requests of the load, unless that is a script.
+    fn clients(&self, behavior: ClientBehavior, sends_request: bool) -> Value {
+        let mut clients = json!({"behavior": behavior});
+        let Ok(traffic) = &self.design.traffic else { return clients };
+        clients["port"] = traffic.pod_port.into();
+        if self.design.workload.script.is_none() {
+            clients["load"] = LOAD.into();
+            if sends_request && matches!(traffic.request, Request::Grpc { .. }) {
+                clients["request"] = super::load::HEALTH_CHECK.into();
+            }
+            return clients;
+        }
+        if let Some(request) = traffic.http_requests().and_then(|it| it.all.first()).filter(|_| sends_request) {
+            clients["path"] = escape(&request.path).into();
+        }
+        if traffic.has_tls && behavior != ClientBehavior::ConnectAndClose {
+            clients["https"] = true.into();
+        }
+        clients
+    }
+
+    fn calm_end(&mut self, when: Option<&String>) -> Option<Phase> {
+        let (end, inspects) = (self.design.times.calm_end, self.design.inspects());
+        if end.is_optional && !inspects {
+            return None;
+        }
+        self.comment("phases/calm/steps/calm", "A timeout can still release what the faults have left.");
+        let mut calm = sleep("calm", end.seconds);
+        calm.body.when = end.is_optional.then(|| "monitors.pods.suspects > 0".into());
+        self.comment(
+            "phases/calm/steps/no-requests",
+            "Fails the run if a container spins: it keeps using most of a core without any request.",
+        );
+        let pause = SleepStep { duration: Duration::from_secs(PAUSE_SECONDS), pause_loads: true };
+        let pause = steps::step("no-requests", StepBody { sleep: Some(pause.into()), ..StepBody::default() });
+        Some(phase("calm", when, [calm].into_iter().chain(inspects.then_some(pause)).collect()))
+    }
+}

@@ -1,0 +1,109 @@
+//! Spec of a generated soak, with a comment for each of its parts.
+//!
+//! This folder may use the design and everything that it consists of.
+
+mod criteria;
+mod fault_phases;
+mod load;
+mod monitors;
+mod phases;
+mod release_phases;
+mod steps;
+
+use crate::{Design, Purpose, yaml::Comments};
+use soak_api::{
+    Duration, SoakRunSpec,
+    spec::{
+        connection::NamedSecret,
+        evidence::{EvidenceSpec, PodSelection, SnapshotSelection},
+        monitor::ResourceMonitor,
+        soakrun::FailurePolicy,
+        step::ResourceRef,
+    },
+};
+use soak_plan::permissions::referenced_secrets;
+
+/// Name of the load.
+const LOAD: &str = "users";
+/// Maximum number of Secrets whose values a run redacts.
+const MAX_SECRETS: usize = 32;
+
+/// Builds the parts of a spec, and collects their comments.
+struct Builder<'a> {
+    design: &'a Design<'a>,
+    service_account: String,
+    comments: Comments,
+}
+
+pub(crate) fn build(design: &Design<'_>) -> (SoakRunSpec, Comments) {
+    let service_account = match design.purpose {
+        Purpose::Test { service_account: Some(existing), .. } => existing.clone(),
+        _ => format!("soak-{}", design.name),
+    };
+    let mut builder = Builder { design, service_account, comments: Comments::default() };
+    builder.comment("serviceAccountName", "After you change this spec, `kubectl soak rbac -f` prints the roles again.");
+    builder.comment("snapshots", "The report names the tested images.");
+    let spec = SoakRunSpec {
+        service_account_name: builder.service_account.clone(),
+        cycles: design.times.cycles.try_into().ok(),
+        duration: design.faults.repeated.is_empty().then(|| Duration::from_secs(design.times.total_seconds)),
+        failure_policy: builder.failure_policy(),
+        loads: builder.load().into_iter().collect(),
+        setup: builder.setup(),
+        phases: builder.phases(),
+        monitors: builder.monitors(),
+        criteria: builder.criteria(),
+        evidence: Some(builder.evidence()),
+        snapshots: vec![SnapshotSelection { cluster: None, objects: watch(builder.workload_ref()) }],
+        ..SoakRunSpec::default()
+    };
+    (spec, builder.comments)
+}
+
+impl Builder<'_> {
+    /// Adds a line above a part. The path has the names of fields, and of the items of lists.
+    fn comment(&mut self, path: &str, line: impl Into<String>) {
+        self.comments.add(path, line);
+    }
+
+    fn workload_ref(&self) -> ResourceRef {
+        let workload = self.design.workload;
+        ResourceRef {
+            api_version: "apps/v1".into(),
+            kind: workload.kind.to_string(),
+            name: workload.name.clone(),
+            namespace: None,
+        }
+    }
+
+    fn failure_policy(&mut self) -> FailurePolicy {
+        let Design { options, release, faults, .. } = self.design;
+        let has_later_cycles = release.is_some() && !faults.repeated.is_empty();
+        if has_later_cycles {
+            self.comment("failurePolicy", "Later cycles must not continue a release that has failed.");
+        }
+        let (stop_on_failure, stop_on_finding) = (options.fail_fast || has_later_cycles, options.fail_fast);
+        FailurePolicy { stop_on_failure, stop_on_finding, ..FailurePolicy::default() }
+    }
+
+    fn evidence(&mut self) -> EvidenceSpec {
+        let workload = self.design.workload;
+        self.comment("evidence", "After a failure, the records keep the logs, events and states of these pods.");
+        self.comment("evidence/redact", "The pods use these Secrets, whose values must not reach the records.");
+        let secrets = referenced_secrets(&serde_json::json!(workload.pod())).into_iter().take(MAX_SECRETS);
+        let (selector, owner) = (workload.pods.selector.clone(), Some(workload.owner()));
+        EvidenceSpec {
+            pods: vec![PodSelection { selector, owner, ..PodSelection::default() }],
+            redact: secrets.map(|name| NamedSecret { secret_name: escape(&name) }).collect(),
+        }
+    }
+}
+
+/// Returns a user's text for a field that can have expressions, so that it stays text.
+fn escape(text: &str) -> String {
+    text.replace("${", "$${")
+}
+
+fn watch(ResourceRef { api_version, kind, name, .. }: ResourceRef) -> ResourceMonitor {
+    ResourceMonitor { api_version, kind, name: Some(name), ..ResourceMonitor::default() }
+}

@@ -1,0 +1,203 @@
+//! Monitors of the pods, their logs and their rollouts.
+
+use super::{Builder, escape, fault_phases, release_phases::image_injection, watch};
+use crate::{Design, WorkloadKind, release::Release, timetable::WARM_UP_SECONDS};
+use soak_api::{
+    Duration,
+    gitops::Tool,
+    spec::{
+        monitor::{
+            AlertPolicy, AlertRule, Monitor, PodHealthMonitor, PodLeaksMonitor, PodLogsMonitor, PodUsageMonitor,
+            ResidueSearch, Severity,
+        },
+        step::ResourceRef,
+    },
+};
+
+const PANIC: &str = r"\b(panic|panicked|PANIC)\b";
+/// Lines that a program logs when it ends.
+const FATAL: [&str; 4] = ["^fatal error:", "DATA RACE", r"\bOutOfMemoryError\b", "Segmentation fault"];
+const STACK_TRACES: [&str; 2] = ["^Traceback ", "^Exception in thread"];
+const ERRORS: [&str; 3] = [
+    r#"(?i)(level|lvl|severity)"?\s*[=:]\s*"?(err|fatal|crit|[56]0\b)"#,
+    r"\b(ERROR|FATAL|CRITICAL|SEVERE)\b|(?i:\[(err|error|crit)\])|^E\d{4} ",
+    r"^[\w.]*(Error|Exception)\b|^error\b|(?i:connection refused)|ECONNREFUSED|ENOTFOUND",
+];
+/// Time for which a pod can wait for a node, which an autoscaler may add, and for its creation. The waits of the steps are longer.
+const SCHEDULING_TIME: Duration = Duration::from_secs(240);
+const CREATION_TIME: Duration = Duration::from_secs(120);
+
+impl Builder<'_> {
+    pub(super) fn monitors(&mut self) -> Vec<Monitor> {
+        let design = self.design;
+        let mut all = vec![self.health()];
+        all.extend(design.release.as_ref().map(|release| self.image(release)));
+        if design.inspects() {
+            all.push(self.leaks());
+        } else if design.workload.can_read_usage {
+            all.push(self.usage());
+        }
+        if design.has_log_monitor() {
+            all.extend(self.logs());
+        }
+        if design.creates_pods() {
+            all.push(self.rollout());
+        }
+        all
+    }
+
+    fn container(&self) -> Option<String> {
+        self.design.workload.container().map(|container| escape(&container.name))
+    }
+
+    fn health(&mut self) -> Monitor {
+        self.comment("monitors/health", "Fails the run if a container crashes or runs out of memory.");
+        let fail =
+            |name, when| AlertRule { severity: Severity::Critical, policy: AlertPolicy::FailCycle, ..rule(name, when) };
+        let mut alerts = vec![fail("OOMKilled", "pod.oomKilled"), fail("Restarted", "pod.restarted")];
+        if self.design.creates_pods() {
+            let message = "the cluster has no room for a new pod; make room, and repeat the test";
+            alerts.push(AlertRule {
+                hold: Some(SCHEDULING_TIME),
+                ..invalidate("Unschedulable", "pod.unschedulable", message)
+            });
+        }
+        let workload = self.design.workload;
+        let pods = PodHealthMonitor {
+            selector: workload.pods.selector.clone(),
+            owner: Some(workload.owner()),
+            ..Default::default()
+        };
+        Monitor { pod_health: Some(pods), alerts, ..named("health") }
+    }
+
+    fn image(&mut self, release: &Release) -> Monitor {
+        self.comment("monitors/image", "The run would otherwise measure the old version in place of the release.");
+        let message = match release.gitops {
+            Some(Tool { name, feature }) => {
+                format!("{name} has restored the old image; suspend its {feature} during the run")
+            }
+            None => {
+                "another client has replaced the new image; pause the deployments of the workload during the run".into()
+            }
+        };
+        let when = "object != null && object.?status.?terminationReason.orValue('') == 'TargetModified'";
+        watch_for("image", image_injection(), invalidate("Replaced", when, &message))
+    }
+
+    fn rollout(&mut self) -> Monitor {
+        self.comment("monitors/rollout", "A rollout that the cluster blocks says nothing about the service.");
+        let message = "the cluster refuses to create a new pod, for example because of a quota; the events of the namespace say why";
+        let blocked = invalidate("Blocked", lacks_pods(self.design.workload.kind), message);
+        watch_for("rollout", self.workload_ref(), AlertRule { hold: Some(CREATION_TIME), ..blocked })
+    }
+
+    fn leaks(&mut self) -> Monitor {
+        let Design { workload, options, release, faults, times, .. } = self.design;
+        self.comment(
+            "monitors/pods",
+            "Fails the run if memory, goroutines, threads, files, sockets or processes leak. `ignore` takes exceptions, such as a cache.",
+        );
+        let residues = (!faults.repeated.is_empty()).then(ResidueSearch::default);
+        if residues.is_some() {
+            self.comment(
+                "monitors/pods",
+                "With `residues`, it also fails the run if a fault leaves some of them behind each time.",
+            );
+        }
+        // A heap has a sample in every second interval. A short run needs twice as many as a decision does, because inspectors can start late.
+        let lifetime = times.unbroken_seconds() + if release.is_some() { WARM_UP_SECONDS } else { 0 };
+        let interval = (lifetime < 250).then(|| Duration::from_secs((lifetime / 50).max(1)));
+        let pods = PodLeaksMonitor {
+            selector: workload.pods.selector.clone(),
+            owner: Some(workload.owner()),
+            container: self.container(),
+            residues,
+            profile_cpu: release.is_some() && self.design.has_load(),
+            ignore: options.ignore.iter().map(|name| escape(name)).collect(),
+            ..PodLeaksMonitor::default()
+        };
+        Monitor { interval, pod_leaks: Some(pods), ..named("pods") }
+    }
+
+    fn usage(&self) -> Monitor {
+        let Design { workload, times, .. } = self.design;
+        let pods = PodUsageMonitor {
+            selector: workload.pods.selector.clone(),
+            owner: Some(workload.owner()),
+            namespace: None,
+        };
+        let interval = Some(Duration::from_secs((times.unbroken_seconds() / 24).clamp(5, 60)));
+        Monitor { interval, pod_usage: Some(pods), ..named("usage") }
+    }
+
+    fn logs(&mut self) -> Vec<Monitor> {
+        self.comment(
+            "monitors/logs",
+            "Fails the run if a line matches one of these regular expressions. `ignore` takes exceptions.",
+        );
+        self.comment("monitors/logs/podLogs/outside", "Healthy servers log these lines when a client aborts.");
+        self.comment("monitors/crashes", "The same for lines that no fault excuses.");
+        self.comment("monitors/errors", "Without a load, only the log can show that the pods fail at their work.");
+        let Design { workload, options, faults, .. } = self.design;
+        let search = |patterns: &[&[&str]], policy| PodLogsMonitor {
+            selector: workload.pods.selector.clone(),
+            owner: Some(workload.owner()),
+            container: self.container(),
+            patterns: patterns.concat().into_iter().map(str::to_owned).collect(),
+            ignore: options.ignore_log.iter().map(|pattern| escape(pattern)).collect(),
+            policy,
+            ..PodLogsMonitor::default()
+        };
+        let monitor = |name, logs| Monitor { pod_logs: Some(logs), ..named(name) };
+        let mut all = match super::criteria::outside(&fault_phases::names(faults)) {
+            None => vec![monitor("logs", search(&[&[PANIC], &FATAL, &STACK_TRACES], AlertPolicy::FailCycle))],
+            outside => vec![
+                monitor(
+                    "logs",
+                    PodLogsMonitor { outside, ..search(&[&[PANIC], &STACK_TRACES], AlertPolicy::FailCycle) },
+                ),
+                monitor("crashes", search(&[&["^panic:"], &FATAL], AlertPolicy::FailCycle)),
+            ],
+        };
+        if !self.design.has_load() {
+            let keep_firing_for = Some(Duration::from_secs(60));
+            let alert = AlertRule { keep_firing_for, severity: Severity::Info, ..rule("ErrorLogged", "value > 0") };
+            all.push(Monitor { alerts: vec![alert], ..monitor("errors", search(&[&ERRORS], AlertPolicy::Record)) });
+        }
+        all
+    }
+}
+
+fn named(name: &str) -> Monitor {
+    Monitor { name: name.into(), ..Monitor::default() }
+}
+
+fn rule(name: &str, when: &str) -> AlertRule {
+    AlertRule { name: name.into(), when: when.into(), ..AlertRule::default() }
+}
+
+/// Returns an alert that ends the run without a verdict.
+fn invalidate(name: &str, when: &str, message: &str) -> AlertRule {
+    AlertRule { policy: AlertPolicy::Invalidate, message: Some(message.into()), ..rule(name, when) }
+}
+
+fn watch_for(name: &str, object: ResourceRef, alert: AlertRule) -> Monitor {
+    Monitor { resource: Some(watch(object)), value: Some("0".into()), alerts: vec![alert], ..named(name) }
+}
+
+/// Returns the CEL condition on a workload that is true while its controller fails to create a pod.
+const fn lacks_pods(kind: WorkloadKind) -> &'static str {
+    match kind {
+        WorkloadKind::Deployment => {
+            "object != null && object.?status.?conditions.orValue([]).exists(c, c.type == 'ReplicaFailure' && c.status == 'True')"
+        }
+        // The other kinds have no such condition. They have a reason to wait only while one of their pods isn't available.
+        WorkloadKind::StatefulSet => {
+            "object != null && object.status.replicas < object.spec.replicas && object.status.?availableReplicas.orValue(0) == object.status.replicas"
+        }
+        WorkloadKind::DaemonSet => {
+            "object != null && object.status.currentNumberScheduled < object.status.desiredNumberScheduled && object.status.numberReady == object.status.currentNumberScheduled"
+        }
+    }
+}

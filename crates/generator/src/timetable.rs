@@ -1,0 +1,170 @@
+//! Division of the duration of a soak into calm times and cycles of faults.
+//!
+//! The first cycle is a whole soak: a calm start, the faults of clients, more calm time, and the faults of the network. Those come last,
+//! because a broken connection frees what has leaked on it. Further cycles repeat the faults as long as the duration has time left.
+//!
+//! A long duration mostly goes to the calm start, in which slow leaks show. With all faults and `3h`, 12 cycles of faults take 28 minutes, the
+//! calm end 49, and the calm start the other 100.
+
+use crate::faults::{Fault, Faults};
+use soak_api::Duration;
+
+/// Estimated duration of the restart and the killed pod, in seconds.
+const DISRUPTION_SECONDS: u64 = 45;
+/// Time for which the pods serve the load before the first fault, and before the first one of the network, in seconds.
+const START_SECONDS: u64 = 130;
+const UNBROKEN_SECONDS: u64 = 330;
+/// Time after the faults of the network in which requests may still meet a connection that they have broken, in seconds.
+pub(crate) const RECONNECT_SECONDS: u64 = 10;
+/// Calm time after the last fault, in seconds. It covers the default `calmTime` of a search for residues.
+const CALM_SECONDS: u64 = 110;
+/// Pause of the load after that, in seconds.
+pub(crate) const PAUSE_SECONDS: u64 = 20;
+/// Estimated duration of a rollout, and the time in which its pods then fill their caches and compile their code, in seconds.
+const ROLLOUT_SECONDS: u64 = 20;
+pub(crate) const WARM_UP_SECONDS: u64 = 45;
+/// Number of cycles without `--duration`.
+const CYCLES: u64 = 4;
+/// Maximum number of cycles. More would outnumber the records that a run keeps.
+const MAX_CYCLES: u64 = 45;
+/// Number of network faults that a soak gives one pod. The operator allows 48.
+const MAX_NETWORK_FAULTS: u64 = 45;
+/// Number of times that the first cycle can repeat a fault.
+const REPETITIONS: u64 = 3;
+
+/// Calm times in which the pods only serve the load. The shortest ones give the leak check enough samples.
+struct Periods {
+    count: u64,
+    usual_seconds: u64,
+    min_seconds: u64,
+    /// Time before each period.
+    preparation_seconds: u64,
+}
+
+const ONE_VERSION: Periods = Periods { count: 1, usual_seconds: 255, min_seconds: 75, preparation_seconds: 0 };
+/// Old version, new version, and the old one again.
+const RELEASE: Periods =
+    Periods { count: 3, usual_seconds: 130, min_seconds: 55, preparation_seconds: ROLLOUT_SECONDS + WARM_UP_SECONDS };
+
+/// Times of a soak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Timetable {
+    pub(crate) cycles: u64,
+    /// Length of the calm time at the start, or of each period of a release.
+    pub(crate) serve_seconds: u64,
+    /// Calm time between the first faults of clients and those of the network.
+    pub(crate) rest_seconds: u64,
+    pub(crate) calm_end: CalmEnd,
+    /// Expected duration for a healthy service.
+    pub(crate) total_seconds: u64,
+}
+
+/// Calm time after the last fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CalmEnd {
+    pub(crate) seconds: u64,
+    /// Whether it is skipped unless a fault has left something. The duration doesn't include it then.
+    pub(crate) is_optional: bool,
+}
+
+/// Times in seconds that the parts of a soak need, whatever its duration.
+struct Needs {
+    periods: Periods,
+    /// Faults of clients and of the network, once each.
+    clients: u64,
+    network: u64,
+    /// One cycle of faults.
+    cycle: u64,
+    /// Rollouts, the pause of the load, the restart and the killed pod.
+    fixed: u64,
+    /// Calm time that has priority over a second cycle.
+    calm: u64,
+}
+
+impl Needs {
+    fn new(faults: &Faults, is_release: bool) -> Self {
+        let periods = if is_release { RELEASE } else { ONE_VERSION };
+        let sum = |faults: Vec<&Fault>| faults.iter().map(|fault| fault.seconds).sum::<u64>();
+        let (clients, network) = (sum(faults.clients()), sum(faults.network()));
+        let cycle = clients + network + if network == 0 { 0 } else { RECONNECT_SECONDS };
+        let pause = if cycle == 0 { 0 } else { PAUSE_SECONDS };
+        let disruption = if is_release && !faults.replaces_pods() { 0 } else { DISRUPTION_SECONDS };
+        let fixed = periods.count * periods.preparation_seconds + pause + disruption;
+        let calm = if is_release { periods.count * periods.usual_seconds } else { UNBROKEN_SECONDS - clients };
+        Self { periods, clients, network, cycle, fixed, calm }
+    }
+
+    /// Returns the duration with periods of some length, some cycles, and a calm end after the faults.
+    const fn duration_with(&self, period: u64, cycles: u64) -> u64 {
+        let calm_end = if self.cycle == 0 { 0 } else { CALM_SECONDS };
+        self.periods.count * period + cycles * (self.clients + self.network) + calm_end + self.fixed
+    }
+
+    /// Returns the default of a manifest.
+    const fn usual(&self) -> u64 {
+        self.duration_with(self.periods.usual_seconds, CYCLES)
+    }
+
+    /// Returns the default of a test, which has one cycle.
+    const fn short(&self) -> u64 {
+        (self.calm + self.cycle + self.fixed).next_multiple_of(60)
+    }
+
+    /// Returns the shortest duration. A few faults also fit into less time than that of a test, at the cost of the calm times.
+    fn minimum(&self) -> u64 {
+        self.short().min(self.duration_with(self.periods.min_seconds, REPETITIONS).next_multiple_of(60))
+    }
+
+    /// Returns the number of cycles: up to the usual one as they fit, and more in half of the time beyond the usual duration.
+    fn count_cycles(&self, total: u64, limit: u64) -> u64 {
+        let Some(fitting) = (total - self.fixed).saturating_sub(self.calm).checked_div(self.cycle) else { return 1 };
+        let more = total.saturating_sub(self.usual()) / 2 / self.cycle;
+        fitting.clamp(1, limit.min(CYCLES + more))
+    }
+}
+
+impl Timetable {
+    /// Divides the duration of a soak.
+    ///
+    /// # Errors
+    ///
+    /// Returns the minimum if the duration is too short.
+    pub(crate) fn new(
+        duration: Option<Duration>,
+        faults: &Faults,
+        is_release: bool,
+        is_test: bool,
+    ) -> Result<Self, Duration> {
+        let needs = Needs::new(faults, is_release);
+        let default = if is_test && !is_release && needs.cycle > 0 { needs.short() } else { needs.usual() };
+        let total_seconds = duration.map_or(default, |duration| duration.as_std().as_secs());
+        if total_seconds < needs.minimum() {
+            return Err(Duration::from_secs(needs.minimum()));
+        }
+        let cycles = needs.count_cycles(total_seconds, max_cycles(faults));
+        let mut calm = total_seconds - needs.fixed - cycles * needs.cycle;
+
+        // The end gets a third of the calm time beyond what is needed, if that is enough for timeouts to release something.
+        let share = calm.saturating_sub(needs.calm) / 3;
+        let mut calm_end = CalmEnd { seconds: CALM_SECONDS, is_optional: true };
+        if needs.cycle > 0 && share >= CALM_SECONDS {
+            calm_end = CalmEnd { seconds: share, is_optional: false };
+            calm -= share;
+        }
+
+        // The rest lies between the faults of clients and those of the network, and all other calm time comes first.
+        let has_rest = !is_release && needs.clients > 0 && needs.network > 0;
+        let rest_seconds = if has_rest { calm.min(needs.calm).saturating_sub(START_SECONDS) } else { 0 };
+        let serve_seconds = (calm - rest_seconds) / needs.periods.count;
+        Ok(Self { cycles, serve_seconds, rest_seconds, calm_end, total_seconds })
+    }
+
+    /// Returns the calm time before the first fault of the network.
+    pub(crate) const fn unbroken_seconds(&self) -> u64 {
+        self.serve_seconds + self.rest_seconds
+    }
+}
+
+fn max_cycles(faults: &Faults) -> u64 {
+    MAX_NETWORK_FAULTS.checked_div(faults.network().len() as u64).map_or(MAX_CYCLES, |times| times - REPETITIONS)
+}

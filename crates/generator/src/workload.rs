@@ -1,0 +1,364 @@
+//! A workload with the Services and disruption budgets of its pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{DaemonSet, Deployment, StatefulSet},
+        core::v1::{
+            ConfigMap, Container, LimitRange, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements,
+            Service,
+        },
+        networking::v1::NetworkPolicy,
+        policy::v1::PodDisruptionBudget,
+    },
+    apimachinery::pkg::{apis::meta::v1::LabelSelector, util::intstr::IntOrString},
+};
+use kube::core::SelectorExt;
+
+use crate::{
+    Refusal, TestOptions, WorkloadKind, container, dependencies, openapi::Document, ports, quota, requests::encode_path,
+};
+use soak_api::{
+    gitops,
+    spec::{owner::Owner, selector},
+};
+use soak_expr::parse_quantity;
+
+/// Mode that the `network` faults of a workload can have.
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
+pub enum NetworkMode {
+    EphemeralContainer,
+    Node,
+    /// Both modes are ruled out, for this reason.
+    Impossible(String),
+}
+
+/// Program that runs a script.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum Tool {
+    K6,
+    Locust,
+}
+
+/// Script of a user that sends the load.
+#[derive(Clone, Debug)]
+pub struct Script {
+    pub tool: Tool,
+    /// Name of the file that the tool runs.
+    pub main: String,
+    /// Contents of all files, by their names.
+    pub files: BTreeMap<String, String>,
+    /// Name of a ConfigMap that has these files already.
+    pub config_map: Option<String>,
+}
+
+/// Way in which a change of the template replaces the pods.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Strategy {
+    Rolling {
+        max_unavailable: Option<IntOrString>,
+    },
+    Recreate,
+    OnDelete,
+    /// The `partition` of a `StatefulSet` holds back some pods.
+    Partitioned,
+}
+
+impl Strategy {
+    fn new(type_: Option<&str>, max_unavailable: Option<IntOrString>) -> Self {
+        match type_ {
+            Some("Recreate") => Self::Recreate,
+            Some("OnDelete") => Self::OnDelete,
+            _ => Self::Rolling { max_unavailable },
+        }
+    }
+}
+
+/// Fields that all kinds of workloads have.
+#[derive(Clone, Debug)]
+pub struct Pods {
+    pub selector: LabelSelector,
+    pub template: PodTemplateSpec,
+    pub replicas: i32,
+    pub(crate) strategy: Strategy,
+    pub is_paused: bool,
+    pub gitops: Option<gitops::Tool>,
+}
+
+impl From<Deployment> for Pods {
+    fn from(Deployment { metadata, spec, .. }: Deployment) -> Self {
+        let strategy = spec.strategy.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: spec.replicas.unwrap_or(0),
+            strategy: Strategy::new(
+                strategy.type_.as_deref(),
+                strategy.rolling_update.and_then(|it| it.max_unavailable),
+            ),
+            is_paused: spec.paused == Some(true),
+            gitops: gitops::find_tool(&metadata),
+        }
+    }
+}
+
+impl From<StatefulSet> for Pods {
+    fn from(StatefulSet { metadata, spec, .. }: StatefulSet) -> Self {
+        let strategy = spec.update_strategy.unwrap_or_default();
+        let rolling = strategy.rolling_update.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: spec.replicas.unwrap_or(0),
+            strategy: if rolling.partition > Some(0) {
+                Strategy::Partitioned
+            } else {
+                Strategy::new(strategy.type_.as_deref(), rolling.max_unavailable)
+            },
+            is_paused: false,
+            gitops: gitops::find_tool(&metadata),
+        }
+    }
+}
+
+impl From<DaemonSet> for Pods {
+    fn from(DaemonSet { metadata, spec, status }: DaemonSet) -> Self {
+        let strategy = spec.update_strategy.unwrap_or_default();
+        Self {
+            selector: spec.selector,
+            template: spec.template,
+            replicas: status.map_or(0, |status| status.desired_number_scheduled),
+            strategy: Strategy::new(
+                strategy.type_.as_deref(),
+                strategy.rolling_update.and_then(|it| it.max_unavailable),
+            ),
+            is_paused: false,
+            gitops: gitops::find_tool(&metadata),
+        }
+    }
+}
+
+/// Facts about a workload, the other objects of its namespace, and what the cluster allows.
+#[derive(Clone, Debug)]
+pub struct Workload {
+    pub kind: WorkloadKind,
+    pub name: String,
+    pub namespace: String,
+    pub pods: Pods,
+    pub services: Vec<Service>,
+    pub budgets: Vec<PodDisruptionBudget>,
+    pub quotas: Vec<ResourceQuota>,
+    pub limit_ranges: Vec<LimitRange>,
+    pub network_policies: Vec<NetworkPolicy>,
+    /// Pods of other workloads that the Services of this one select.
+    pub neighbors: Vec<Pod>,
+    /// Spec of one of the pods, with what webhooks and defaults have added.
+    pub running_spec: Option<PodSpec>,
+    /// Name of the main container, if the options select one.
+    pub selected_container: Option<String>,
+    /// ConfigMaps in the environment of the main container.
+    pub config_maps: Vec<ConfigMap>,
+    /// Reason why a `podLeaks` monitor can't inspect the pods.
+    pub inspection_obstacle: Option<String>,
+    /// Whether a `podUsage` monitor can take its place.
+    pub can_read_usage: bool,
+    pub network_mode: NetworkMode,
+    /// Number of these pods that the operator lets one fault affect.
+    pub max_targets: u64,
+    /// Name of the container that a service mesh adds to the pods.
+    pub proxy: Option<String>,
+    /// OpenAPI spec of the pods.
+    pub description: Option<Document>,
+    pub script: Option<Script>,
+}
+
+impl Workload {
+    /// Returns a workload that is alone in its namespace, in a cluster that allows everything.
+    pub fn new(kind: WorkloadKind, name: &str, namespace: &str, pods: Pods) -> Self {
+        Self {
+            kind,
+            name: name.into(),
+            namespace: namespace.into(),
+            pods,
+            services: Vec::new(),
+            budgets: Vec::new(),
+            quotas: Vec::new(),
+            limit_ranges: Vec::new(),
+            network_policies: Vec::new(),
+            neighbors: Vec::new(),
+            running_spec: None,
+            selected_container: None,
+            config_maps: Vec::new(),
+            inspection_obstacle: None,
+            can_read_usage: true,
+            network_mode: NetworkMode::EphemeralContainer,
+            max_targets: u64::MAX,
+            proxy: None,
+            description: None,
+            script: None,
+        }
+    }
+
+    /// Makes the container that the options select the main one.
+    pub fn select_container(&mut self, options: &TestOptions) -> Result<(), Refusal> {
+        self.selected_container = container::select(self, options).map_err(Refusal)?;
+        Ok(())
+    }
+
+    /// Returns the names of the ConfigMaps in the environment of the main container.
+    pub fn config_map_names(&self) -> BTreeSet<&str> {
+        self.container().into_iter().flat_map(dependencies::config_maps).collect()
+    }
+
+    /// Returns the selectors of the Services that select the pods.
+    pub fn service_selectors(&self) -> BTreeSet<&BTreeMap<String, String>> {
+        let services = self.services.iter().filter(|service| ports::selects(service, self));
+        services.filter_map(|service| service.spec.as_ref()?.selector.as_ref()).collect()
+    }
+
+    /// Returns the URL at which the API server passes a request for a path on to the port for clients.
+    pub fn proxy_url(&self, options: &TestOptions, path: &str) -> Result<String, Refusal> {
+        let port =
+            ports::choose(self, options.port.as_deref(), true).map_err(|problem| Refusal(problem.to_string()))?;
+        let path = encode_path(path);
+        // Such a segment would lead to other parts of the API server.
+        if path.split(['/', '?']).any(|segment| segment.to_ascii_lowercase().replace("%2e", ".") == "..") {
+            return Err(Refusal("the path must not have the segment ..".into()));
+        }
+        Ok(format!("/api/v1/namespaces/{}/services/{}/proxy{path}", self.namespace, port.proxy_name()))
+    }
+
+    pub fn owner(&self) -> Owner {
+        Owner { kind: self.kind.to_string(), name: self.name.clone() }
+    }
+
+    pub fn uses_host_network(&self) -> bool {
+        self.pod().is_some_and(|pod| pod.host_network == Some(true))
+    }
+
+    /// Returns the spec of the pods.
+    pub(crate) const fn pod(&self) -> Option<&PodSpec> {
+        self.pods.template.spec.as_ref()
+    }
+
+    /// Returns the spec of a pod that runs, or else that of the template.
+    pub fn running_pod(&self) -> Option<&PodSpec> {
+        self.running_spec.as_ref().or(self.pod())
+    }
+
+    /// Returns the names of the containers that run next to the main one.
+    pub(crate) fn other_containers(&self) -> Vec<&str> {
+        let (Some(pod), Some(main)) = (self.running_pod(), self.container()) else { return Vec::new() };
+        let sidecars = pod.init_containers.iter().flatten().filter(|it| quota::is_sidecar(it));
+        pod.containers.iter().chain(sidecars).map(|it| it.name.as_str()).filter(|name| *name != main.name).collect()
+    }
+
+    /// Returns the images that a new pod pulls again by a tag, which can name another build by then.
+    pub(crate) fn moving_images(&self) -> BTreeSet<&str> {
+        let all =
+            self.containers().iter().chain(self.pod().into_iter().flat_map(|it| it.init_containers.iter().flatten()));
+        let pulled = all.filter(|container| container.image_pull_policy.as_deref() == Some("Always"));
+        pulled.filter_map(|container| container.image.as_deref()).filter(|image| !image.contains('@')).collect()
+    }
+
+    /// Returns whether a rollout can't stop a pod before it has started another one.
+    pub(crate) fn needs_extra_pod(&self) -> bool {
+        let Strategy::Rolling { max_unavailable } = &self.pods.strategy else { return false };
+        let percent = |share: &str| share.strip_suffix('%').and_then(|it| it.parse::<u64>().ok()).unwrap_or(0);
+        match (self.kind, max_unavailable) {
+            (_, Some(IntOrString::Int(pods))) => *pods == 0,
+            (WorkloadKind::Deployment, Some(IntOrString::String(share))) => {
+                percent(share).saturating_mul(self.replicas()) < 100
+            }
+            (WorkloadKind::Deployment, None) => self.replicas() < 4,
+            (_, Some(IntOrString::String(share))) => percent(share) == 0,
+            (_, None) => false,
+        }
+    }
+
+    pub(crate) fn containers(&self) -> &[Container] {
+        self.pod().map_or(&[], |pod| &pod.containers)
+    }
+
+    /// Returns the container of the application.
+    pub fn container(&self) -> Option<&Container> {
+        match &self.selected_container {
+            Some(name) => self.containers().iter().find(|container| container.name == *name),
+            None => container::find_main(self, self.containers().iter()),
+        }
+    }
+
+    pub fn replicas(&self) -> u64 {
+        self.pods.replicas.try_into().unwrap_or(0)
+    }
+
+    pub(crate) fn memory_limit(&self) -> Option<f64> {
+        let limit = |resources: &ResourceRequirements| parse_quantity(&resources.limits.as_ref()?.get("memory")?.0);
+        let of_container = self.container().and_then(|container| limit(container.resources.as_ref()?));
+        of_container.or_else(|| limit(self.pod()?.resources.as_ref()?))
+    }
+
+    /// Returns whether a change of the template replaces the pods.
+    pub(crate) fn can_restart(&self) -> bool {
+        !matches!(self.pods.strategy, Strategy::OnDelete | Strategy::Partitioned) && !self.pods.is_paused
+    }
+
+    /// Returns whether an update stops all pods at the same time.
+    pub(crate) fn updates_all_at_once(&self) -> bool {
+        match &self.pods.strategy {
+            Strategy::Recreate => true,
+            Strategy::Rolling { max_unavailable: Some(IntOrString::String(share)) } => share == "100%",
+            Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => {
+                self.pods.replicas > 1 && *pods >= self.pods.replicas
+            }
+            Strategy::Rolling { max_unavailable: None } | Strategy::OnDelete | Strategy::Partitioned => false,
+        }
+    }
+
+    /// Returns whether an update has a time without a ready pod. A Deployment with one replica starts the next one first.
+    pub(crate) fn updates_with_outage(&self) -> bool {
+        let replaces_only_pod = match &self.pods.strategy {
+            Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => *pods > 0,
+            // A Deployment rounds a percentage down, and the others round it up.
+            Strategy::Rolling { max_unavailable: Some(share) } => {
+                self.kind != WorkloadKind::Deployment && self.count(share) > Some(0)
+            }
+            _ => self.kind != WorkloadKind::Deployment,
+        };
+        self.updates_all_at_once() || self.replicas() == 1 && replaces_only_pod
+    }
+
+    /// Returns whether a label selector selects the pods.
+    pub(crate) fn is_selected_by(&self, selector: &LabelSelector) -> bool {
+        let labels = self.pods.template.metadata.as_ref().and_then(|metadata| metadata.labels.clone());
+        selector::parse(selector).is_ok_and(|selector| selector.matches(&labels.unwrap_or_default()))
+    }
+
+    /// Returns the name of the disruption budget of the pods, and how many of them it allows to be down.
+    pub(crate) fn budget(&self) -> Option<(&str, u64)> {
+        let mut budgets = self.budgets.iter().filter_map(|it| it.metadata.name.as_deref().zip(it.spec.as_ref()));
+        let (name, budget) =
+            budgets.find(|(_, spec)| spec.selector.as_ref().is_some_and(|it| self.is_selected_by(it)))?;
+        let by_maximum = budget.max_unavailable.as_ref().and_then(|maximum| self.count(maximum));
+        let minimum = budget.min_available.as_ref().and_then(|minimum| self.count(minimum));
+        Some((name, by_maximum.unwrap_or(self.replicas().saturating_sub(minimum.unwrap_or(0)))))
+    }
+
+    /// Returns how many pods the soak deletes at the same time: as many as the budget allows, and at least one.
+    pub(crate) fn killed_pods(&self) -> u64 {
+        self.budget().map_or(1, |(_, allowed)| allowed.min(self.replicas()).min(self.max_targets).max(1))
+    }
+
+    /// Returns the number of pods for a number or a percentage, rounded up.
+    fn count(&self, value: &IntOrString) -> Option<u64> {
+        match value {
+            IntOrString::Int(pods) => (*pods).try_into().ok(),
+            IntOrString::String(share) => {
+                let percent: u64 = share.strip_suffix('%')?.parse().ok()?;
+                Some(percent.saturating_mul(self.replicas()).div_ceil(100))
+            }
+        }
+    }
+}

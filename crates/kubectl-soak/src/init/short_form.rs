@@ -1,0 +1,70 @@
+//! `spec.test` for the options of the command, with a ConfigMap for its local files.
+
+use std::collections::BTreeMap;
+
+use super::{Shape, openapi};
+use crate::{cluster::Cluster, error::CliError};
+use soak_api::spec::{
+    connection::KeyRef,
+    test::{OpenApiSource, ScriptSource, TestSpec, WorkloadRef},
+};
+use soak_generator::Tool;
+
+const OPENAPI_KEY: &str = "openapi.json";
+
+/// Place from which the operator gets an OpenAPI spec that the service returns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Source {
+    /// It asks the service in each run, and so follows its changes.
+    Service,
+    /// It reads a copy, which the plugin can reduce if it is large.
+    Copy,
+}
+
+/// Test whose files have no ConfigMap yet.
+pub struct ShortForm {
+    test: TestSpec,
+    /// Contents of that ConfigMap. Empty if the test needs none.
+    pub files: BTreeMap<String, String>,
+}
+
+impl ShortForm {
+    pub async fn read(
+        cluster: &Cluster,
+        workload: &WorkloadRef,
+        shape: &Shape,
+        source: Source,
+    ) -> Result<Self, CliError> {
+        soak_generator::check_options(&shape.options)?;
+        let mut test =
+            TestSpec { workload_ref: workload.clone(), options: shape.options.clone(), ..TestSpec::default() };
+        let mut files = BTreeMap::new();
+        let in_config_map = |key: &str| KeyRef { name: String::new(), key: key.into() };
+        if let Some(document) = shape.read_openapi(cluster, workload).await? {
+            let path = shape.openapi.clone().filter(|it| source == Source::Service && openapi::is_path_of_service(it));
+            if path.is_none() {
+                let (reduced, options) = soak_generator::openapi::reduce(&document, &shape.options)?;
+                files.insert(OPENAPI_KEY.into(), reduced);
+                test.options = options;
+            }
+            let config_map_key_ref = path.is_none().then(|| in_config_map(OPENAPI_KEY));
+            test.openapi = Some(OpenApiSource { path, config_map_key_ref });
+        }
+        if let Some(script) = shape.read_script()? {
+            let field = if script.tool == Tool::K6 { &mut test.k6 } else { &mut test.locust };
+            *field = Some(ScriptSource { config_map_key_ref: in_config_map(&script.main) });
+            files = script.files;
+        }
+        Ok(Self { test, files })
+    }
+
+    /// Returns the test for a name of its ConfigMap.
+    pub fn with_config_map(&self, name: &str) -> TestSpec {
+        let mut test = self.test.clone();
+        let scripts = [&mut test.k6, &mut test.locust].into_iter().flatten().map(|it| &mut it.config_map_key_ref);
+        for key in scripts.chain(test.openapi.as_mut().and_then(|it| it.config_map_key_ref.as_mut())) {
+            name.clone_into(&mut key.name);
+        }
+        test
+    }
+}

@@ -1,0 +1,222 @@
+//! Reads what the plan of a test must know about a workload and its namespace. It changes nothing.
+//!
+//! The operator gives it the client of a run's service account, and the plugin that of the user.
+
+mod inspection;
+
+use std::{fmt::Debug, time::Duration};
+
+use futures::AsyncReadExt;
+use k8s_openapi::{
+    NamespaceResourceScope,
+    api::{
+        apps::v1::{DaemonSet, Deployment, StatefulSet},
+        core::v1::{ConfigMap, Pod},
+    },
+};
+use kube::{Api, Client, Resource, api::ListParams};
+use serde::de::DeserializeOwned;
+
+use soak_api::{
+    mesh,
+    spec::{
+        selector,
+        test::{TestOptions, WorkloadKind, WorkloadRef, is_name},
+    },
+    text,
+};
+use soak_generator::{Pods, Refusal, Workload};
+use soak_net::cluster::{client::PROXY_REQUEST, error::ApiFailure, pages::Pages};
+
+/// Maximum number of objects of one kind.
+const MAX_OBJECTS: usize = 5_000;
+/// Number of pods with the labels of the workload among which one of its own is looked for.
+const MAX_LISTED: u32 = 50;
+/// Maximum number of the selectors of Services whose pods are read, and of the other pods that are kept for each.
+const MAX_SELECTORS: usize = 16;
+const MAX_NEIGHBORS: usize = 16;
+/// Maximum time for the response of the service. Some generate their OpenAPI spec on the first request.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Failed survey.
+#[derive(Debug, thiserror::Error)]
+pub enum SurveyError {
+    #[error("{} {} not found in namespace {namespace}", workload.kind, workload.name)]
+    NotFound { workload: WorkloadRef, namespace: String },
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    Api(#[from] ApiFailure),
+}
+
+/// What the operator allows.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    pub allows_ephemeral_network: bool,
+    pub has_node_helpers: bool,
+    /// Number and percentage of the pods that one fault can affect.
+    pub max_targets: u64,
+    pub max_percent: u64,
+}
+
+/// Identity with which the survey reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reader {
+    /// A user, who then grants the test its permissions.
+    User,
+    /// The service account that runs the test.
+    ServiceAccount,
+}
+
+/// Access to a namespace.
+pub struct Survey<'a> {
+    pub client: Client,
+    pub namespace: &'a str,
+    pub reader: Reader,
+    pub limits: Limits,
+}
+
+impl Survey<'_> {
+    /// Reads a workload with its Services and its policies, and asks what the cluster would allow in its pods.
+    pub async fn read(&self, reference: &WorkloadRef, options: &TestOptions) -> Result<Workload, SurveyError> {
+        let mut workload = self.read_with_services(reference, options).await?;
+        workload.budgets = self.list(ListParams::default()).await?;
+        // Without these permissions, the run shows what stands in its way.
+        workload.quotas = self.list_if_allowed(ListParams::default()).await?;
+        workload.limit_ranges = self.list_if_allowed(ListParams::default()).await?;
+        workload.network_policies = self.list_if_allowed(ListParams::default()).await?;
+        workload.neighbors = self.find_neighbors(&workload).await?;
+        if self.reader == Reader::User {
+            workload.config_maps = self.read_environment(&workload).await;
+        }
+        let pod = self.find_pod(&workload).await?;
+        workload.inspection_obstacle = self.find_obstacle(&workload, pod.as_ref()).await;
+        workload.can_read_usage = workload.inspection_obstacle.is_none() || self.can_read_usage().await;
+        workload.network_mode = self.find_network_mode(&workload, pod.as_ref()).await;
+        workload.running_spec = pod.and_then(|pod| pod.spec);
+        // A webhook adds the proxy, so the template seldom has it.
+        workload.proxy = workload.running_pod().and_then(mesh::proxy).map(str::to_owned);
+        let Limits { max_targets, max_percent, .. } = self.limits;
+        let by_share = if max_percent < 100 { workload.replicas() * max_percent / 100 } else { max_targets };
+        workload.max_targets = max_targets.min(by_share).max(1);
+        Ok(workload)
+    }
+
+    /// Reads only enough to choose the port for clients.
+    pub async fn read_with_services(
+        &self,
+        reference: &WorkloadRef,
+        options: &TestOptions,
+    ) -> Result<Workload, SurveyError> {
+        let WorkloadRef { kind, name, .. } = reference;
+        let pods = match kind {
+            _ if !is_name(name) => None,
+            WorkloadKind::Deployment => self.read_pods::<Deployment>(name).await?,
+            WorkloadKind::StatefulSet => self.read_pods::<StatefulSet>(name).await?,
+            WorkloadKind::DaemonSet => self.read_pods::<DaemonSet>(name).await?,
+        };
+        let missing = || SurveyError::NotFound { workload: reference.clone(), namespace: self.namespace.into() };
+        let mut workload = Workload::new(*kind, name, self.namespace, pods.ok_or_else(missing)?);
+        workload.services = self.list(ListParams::default()).await?;
+        workload.select_container(options)?;
+        Ok(workload)
+    }
+
+    /// Returns the response of the service to a path, up to one byte more than a limit. The API server passes the request on.
+    pub async fn fetch(
+        &self,
+        workload: &Workload,
+        options: &TestOptions,
+        path: &str,
+        limit: usize,
+    ) -> Result<Vec<u8>, String> {
+        let url = workload.proxy_url(options, path).map_err(|refusal| refusal.0)?;
+        // Without the extension, the client applies the limits for objects of Kubernetes.
+        let request =
+            http::Request::get(url).extension(PROXY_REQUEST).body(Vec::new()).map_err(|error| error.to_string())?;
+        let read = async {
+            let body = self.client.request_stream(request).await.map_err(describe_response)?;
+            let mut bytes = Vec::new();
+            Box::pin(body).take(limit as u64 + 1).read_to_end(&mut bytes).await.map_err(|error| error.to_string())?;
+            Ok(bytes)
+        };
+        tokio::time::timeout(FETCH_TIMEOUT, read).await.unwrap_or_else(|_| Err("no response within 30s".into()))
+    }
+
+    pub fn api<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>>(&self) -> Api<K> {
+        Api::namespaced(self.client.clone(), self.namespace)
+    }
+
+    async fn read_pods<K: Listed + Into<Pods>>(&self, name: &str) -> Result<Option<Pods>, ApiFailure> {
+        Ok(self.api::<K>().get_opt(name).await?.map(Into::into))
+    }
+
+    async fn list<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {
+        let (api, mut all) = (self.api::<K>(), Vec::new());
+        let mut pages = Pages::new(&api, parameters, MAX_OBJECTS);
+        while let Some(page) = pages.next().await? {
+            all.extend(page);
+        }
+        Ok(all)
+    }
+
+    async fn list_if_allowed<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {
+        self.list(parameters).await.or_else(unless_transient)
+    }
+
+    /// Returns the ConfigMaps in the environment of the main container. They only add suggestions, so errors don't matter.
+    async fn read_environment(&self, workload: &Workload) -> Vec<ConfigMap> {
+        let mut all = Vec::new();
+        for name in workload.config_map_names() {
+            all.extend(self.api::<ConfigMap>().get(name).await);
+        }
+        all
+    }
+
+    /// Returns one of the pods, if they can be listed.
+    async fn find_pod(&self, workload: &Workload) -> Result<Option<Pod>, ApiFailure> {
+        let Ok(labels) = selector::parse(&workload.pods.selector) else { return Ok(None) };
+        let listed = self.api::<Pod>().list(&ListParams::default().labels_from(&labels).limit(MAX_LISTED)).await;
+        let (pods, owner) =
+            (listed.map(|it| it.items).or_else(|error| unless_transient(error.into()))?, workload.owner());
+        Ok(pods
+            .into_iter()
+            .filter(|pod| owner.owns(&pod.metadata))
+            .min_by_key(|pod| pod.metadata.deletion_timestamp.is_some()))
+    }
+
+    async fn find_neighbors(&self, workload: &Workload) -> Result<Vec<Pod>, ApiFailure> {
+        let (mut found, owner) = (Vec::new(), workload.owner());
+        let is_neighbor = |pod: &Pod| {
+            let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
+            let has_ended = matches!(phase, Some("Succeeded" | "Failed")) || pod.metadata.deletion_timestamp.is_some();
+            !has_ended && !owner.owns(&pod.metadata)
+        };
+        for labels in workload.service_selectors().into_iter().take(MAX_SELECTORS) {
+            let selector = labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(",");
+            let mut pods: Vec<Pod> = self.list_if_allowed(ListParams::default().labels(&selector)).await?;
+            pods.retain(is_neighbor);
+            // One pod stands for all with the same labels.
+            pods.sort_by(|one, other| one.metadata.labels.cmp(&other.metadata.labels));
+            pods.dedup_by(|one, other| one.metadata.labels == other.metadata.labels);
+            found.extend(pods.into_iter().take(MAX_NEIGHBORS));
+        }
+        Ok(found)
+    }
+}
+
+/// Kind whose objects are in a namespace.
+trait Listed: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+
+impl<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned> Listed for K {}
+
+/// Treats a list that can't be read as empty. A troubled server must not change the plan, so its errors remain.
+fn unless_transient<K>(failure: ApiFailure) -> Result<Vec<K>, ApiFailure> {
+    if failure.class.is_transient() { Err(failure) } else { Ok(Vec::new()) }
+}
+
+fn describe_response(error: kube::Error) -> String {
+    let kube::Error::Api(status) = error else { return error.to_string() };
+    let fix = if [401, 403, 404].contains(&status.code) { "; if it needs a login, download the document" } else { "" };
+    format!("status {}: {}{fix}", status.code, text::cut(status.message.trim(), 200))
+}
