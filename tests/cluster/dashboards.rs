@@ -100,8 +100,8 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
     let schedules = kube::Api::<soak_api::SoakSchedule>::namespaced(namespace.client.clone(), &namespace.name);
     let patch = kube::api::Patch::Merge(json!({"status": {"lastScheduleTime": Utc::now()}}));
     schedules.patch_status("nightly", &kube::api::PatchParams::default(), &patch).await.unwrap();
-    let (of_searches, others): (Vec<_>, Vec<_>) =
-        queries(&namespace.name).into_iter().partition(|it| it.contains("soak_search_"));
+    let (of_later_objects, others): (Vec<_>, Vec<_>) =
+        queries(&namespace.name).into_iter().partition(|it| it.contains("soak_search_") || it.contains("soak_test_"));
     for query in others {
         wait_for(&format!("data of {query}"), || async { has_data(port, &query, since).await.then_some(()) }).await;
     }
@@ -139,7 +139,9 @@ async fn each_panel_has_data_and_state_returns_after_restart() {
     let searches = kube::Api::namespaced(namespace.client.clone(), &namespace.name);
     let search = soak_api::SoakSearch::new("bug", serde_json::from_value(spec).unwrap());
     searches.create(&kube::api::PostParams::default(), &search).await.unwrap();
-    for query in of_searches {
+    let test = json!({"workloadRef": {"kind": "Deployment", "name": "web"}, "faults": ["unknown"]});
+    namespace.create_run("test", json!({"test": test})).await;
+    for query in of_later_objects {
         wait_for(&format!("data of {query}"), || async { has_data(port, &query, since).await.then_some(()) }).await;
     }
     web.namespace.delete().await;

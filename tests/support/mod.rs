@@ -166,7 +166,7 @@ impl Namespace {
     pub async fn create_run(&self, name: &str, mut spec: Value) -> SoakRun {
         let fields = spec.as_object_mut().unwrap();
         fields.entry("serviceAccountName").or_insert_with(|| json!("soak"));
-        if !fields.contains_key("duration") {
+        if !fields.contains_key("duration") && !fields.contains_key("test") {
             fields.entry("cycles").or_insert_with(|| json!(1));
         }
         let run =
