@@ -274,6 +274,7 @@ fn manifests(filter: Option<&str>) -> Result<()> {
 
 fn chart(cluster: &Running, filter: Option<&str>) -> Result<()> {
     cluster.load_image(&operator_image::for_tests()?)?;
+    workspace::binary("kubectl-soak")?;
     let environment = [
         ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
         ("SOAK_TEST_IMAGE", operator_image::REFERENCE.into()),

@@ -12,7 +12,7 @@ use anyhow::Result;
 use sha2::{Digest, Sha256};
 
 use super::{
-    generated_soak::{Outcome, Subject},
+    generated_soak::{Outcome, Start, Subject},
     pace::Pace,
 };
 use crate::{
@@ -63,6 +63,8 @@ impl Settings {
 
 /// One soak of a benchmark.
 pub trait Case: Sync {
+    const START: Start = Start::Init;
+
     fn name(&self) -> String;
 
     /// Loads the images of the workload.
@@ -70,7 +72,7 @@ pub trait Case: Sync {
 
     fn manifests(&self) -> Result<String>;
 
-    /// Returns the name of the workload, and the options of `init`.
+    /// Returns the name of the workload, and the options of the command.
     fn arguments(&self) -> (&str, Vec<String>);
 }
 
@@ -129,12 +131,13 @@ impl<'a> Batch<'a> {
         results.into_iter().collect()
     }
 
-    fn soak(&self, case: &impl Case) -> Result<()> {
+    fn soak<C: Case>(&self, case: &C) -> Result<()> {
         let (name, options) = case.arguments();
         let subject = Subject {
             namespace: &format!("{}-{}", self.name, case.name()),
             manifests: &case.manifests()?,
             name,
+            start: C::START,
             options: &options.iter().map(String::as_str).collect::<Vec<_>>(),
         };
         let directory = self.directory.join(case.name());

@@ -7,7 +7,13 @@ use serde_json::{Value, json};
 
 use crate::{
     cluster::Running,
-    examples::{batch::Settings, generated_soak::Subject, leaks, pace::Pace, web_service},
+    examples::{
+        batch::Settings,
+        generated_soak::{Start, Subject},
+        leaks,
+        pace::Pace,
+        web_service,
+    },
     images::load_images,
     kubectl::Kubectl,
     workspace,
@@ -100,6 +106,7 @@ fn soak(
         namespace: &format!("first-soak-{name}"),
         manifests: &workspace::read(&format!("examples/first-soak/{name}.yaml"))?,
         name: "shop",
+        start: Start::Init,
         options: &faults.into_iter().flat_map(|list| ["--faults", list]).collect::<Vec<_>>(),
     };
     let outcome = subject.soak(kubectl, plugin, &directory.join(name))?;

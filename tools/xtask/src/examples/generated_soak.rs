@@ -1,4 +1,4 @@
-//! Gives the output of `kubectl soak init` to `apply` and `wait`, as a user would.
+//! Runs `kubectl soak test`, or gives the output of `init` to `apply` and `wait`, as a user would.
 
 use std::{
     fs,
@@ -20,15 +20,23 @@ pub struct Subject<'a> {
     pub manifests: &'a str,
     /// Name of the Deployment or StatefulSet.
     pub name: &'a str,
-    /// Options of `init`.
+    pub start: Start,
+    /// Options of that command.
     pub options: &'a [&'a str],
+}
+
+/// Command that generates a soak.
+#[derive(Clone, Copy)]
+pub enum Start {
+    Init,
+    Test,
 }
 
 /// Result of a generated soak.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outcome {
-    /// Exit code of `wait`.
+    /// Exit code of `test` or `wait`.
     pub code: Option<i32>,
     pub verdict: String,
     pub seconds: u64,
@@ -53,9 +61,9 @@ impl Outcome {
 }
 
 impl Subject<'_> {
-    /// Deploys and soaks the workload. The manifest and the report remain in `directory`.
+    /// Deploys and soaks the workload. The output and the report remain in `directory`.
     pub fn soak(&self, kubectl: &Kubectl, plugin: &Path, directory: &Path) -> Result<Outcome> {
-        let Self { namespace, manifests, name, options } = *self;
+        let Self { namespace, manifests, name, start, options } = *self;
         let delete = |wait| kubectl.run(&["delete", "namespace", namespace, "--ignore-not-found", wait]);
         delete("--wait=true")?;
         kubectl.run(&["create", "namespace", namespace])?;
@@ -73,20 +81,19 @@ impl Subject<'_> {
 
         let images = || inside.run(&["get", object, "--output=jsonpath={.spec.template.spec.containers[*].image}"]);
         let old_images = images()?;
-        let start = Instant::now();
-        let generated = soak(&[&["init", object], options].concat())?;
-        let hints = String::from_utf8_lossy(&generated.stderr);
-        ensure!(generated.status.success(), "kubectl soak init: {hints}");
-        let label = hints.lines().find_map(|line| line.trim().strip_prefix("kubectl label "));
-        let label = label.context("init printed no label")?.split(' ').take_while(|word| !word.is_empty());
-        kubectl.run(&["label"].into_iter().chain(label).collect::<Vec<_>>())?;
         _ = fs::remove_dir_all(directory);
         fs::create_dir_all(directory)?;
-        let file = directory.join("soak.yaml");
-        fs::write(&file, &generated.stdout)?;
-        kubectl.run(&["apply", "-f", &file.to_string_lossy()])?;
-        let code = soak(&["wait", name, "--timeout=40m", "--report", &directory.to_string_lossy()])?.status.code();
-        let seconds = start.elapsed().as_secs();
+        let ending = ["--timeout=40m", "--report", &directory.to_string_lossy()];
+        let started_at = Instant::now();
+        let output = match start {
+            Start::Test => soak(&[&["test", object, "--yes"], options, &ending].concat())?,
+            Start::Init => {
+                apply(kubectl, &soak(&[&["init", object], options].concat())?, &directory.join("soak.yaml"))?;
+                soak(&[&["wait", name], &ending[..]].concat())?
+            }
+        };
+        fs::write(directory.join("output.txt"), [output.stderr, output.stdout].concat())?;
+        let (code, seconds) = (output.status.code(), started_at.elapsed().as_secs());
 
         let report: Value =
             serde_json::from_slice(&fs::read(directory.join("summary.json")).unwrap_or_default()).unwrap_or_default();
@@ -98,4 +105,15 @@ impl Subject<'_> {
         delete("--wait=false")?;
         Ok(Outcome { code, verdict, seconds, first_sentence, has_old_images })
     }
+}
+
+/// Follows the hints of `init`, and keeps its manifest in a file.
+fn apply(kubectl: &Kubectl, generated: &Output, file: &Path) -> Result<()> {
+    let hints = String::from_utf8_lossy(&generated.stderr);
+    ensure!(generated.status.success(), "kubectl soak init: {hints}");
+    let label = hints.lines().find_map(|line| line.trim().strip_prefix("kubectl label "));
+    let label = label.context("init printed no label")?.split(' ').take_while(|word| !word.is_empty());
+    kubectl.run(&["label"].into_iter().chain(label).collect::<Vec<_>>())?;
+    fs::write(file, &generated.stdout)?;
+    kubectl.run(&["apply", "-f", &file.to_string_lossy()]).map(drop)
 }

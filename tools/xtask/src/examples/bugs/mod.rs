@@ -13,15 +13,13 @@ use serde_json::{Value, json};
 
 use super::{
     batch::{self, Batch, Case},
-    generated_soak::Outcome,
+    generated_soak::{Outcome, Start},
 };
 use crate::{cluster::Running, kubectl::Kubectl, tools};
 use pair::{Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
-/// Smallest duration with all faults.
-const DURATION: &str = "8m";
 /// Variants that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
 const ALONE: [&str; 2] = ["coredis-spin-broken", "spring-security-cancel-broken"];
 
@@ -93,6 +91,8 @@ impl<'a> Soak<'a> {
 }
 
 impl Case for Soak<'_> {
+    const START: Start = Start::Test;
+
     fn name(&self) -> String {
         format!("{}-{}", self.pair.name, self.variant.name())
     }
@@ -106,10 +106,7 @@ impl Case for Soak<'_> {
     }
 
     fn arguments(&self) -> (&str, Vec<String>) {
-        (
-            "app",
-            ["--faults", "all", "--duration", DURATION, "--path", self.pair.setting("ROUTE")].map(String::from).into(),
-        )
+        ("app", ["--path", self.pair.setting("ROUTE")].map(String::from).into())
     }
 }
 
