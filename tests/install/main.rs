@@ -1,6 +1,7 @@
 //! Installs the chart on a real cluster. `tests/offline/chart.rs` checks the rendered manifests.
 #![allow(clippy::unwrap_used, clippy::panic)]
 
+mod developer;
 #[path = "../support/mod.rs"]
 mod support;
 

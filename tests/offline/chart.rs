@@ -1,6 +1,7 @@
 //! Manifests that the chart and `deploy/` render. `cargo xtask test unit` builds helm and kubectl for these tests.
 
 use std::{
+    collections::BTreeSet,
     env,
     path::{Path, PathBuf},
     process::{Command, Output},
@@ -345,4 +346,30 @@ fn administrators_can_add_volumes_security_contexts_and_uninstall_hook() {
     let context = &container["securityContext"];
     assert!(context["readOnlyRootFilesystem"] == false && context["allowPrivilegeEscalation"] == false);
     assert_eq!(one(&rendered, "Job")["metadata"]["annotations"]["helm.sh/hook"], "pre-delete");
+}
+
+#[test]
+fn role_for_tests_is_optional_and_has_exactly_what_tests_need() {
+    let role = |value: &str| {
+        let objects = render("soak", &["--set=crds.install=false", value]);
+        of_kind(&objects, "ClusterRole").into_iter().find(|it| it["metadata"]["name"] == "soak-test").cloned()
+    };
+    assert_eq!(role("--set=rbac.tenantNamespaces={shop}"), None);
+    let mut granted = BTreeSet::new();
+    for rule in role("--set=rbac.testAccounts=true").unwrap()["rules"].as_array().unwrap() {
+        let [groups, resources, verbs] = ["apiGroups", "resources", "verbs"]
+            .map(|field| serde_json::from_value::<Vec<String>>(rule[field].clone()).unwrap());
+        for resource in resources {
+            granted.extend(verbs.iter().map(|verb| format!("{verb} {} {resource}", groups[0])));
+        }
+    }
+    let mut needed = BTreeSet::new();
+    for requirement in soak_plan::permissions::for_test().known {
+        let group = requirement.api_version.rsplit_once('/').map_or("", |(group, _)| group);
+        let plural = format!("{}s", requirement.kind.to_lowercase().replace("policy", "policie"));
+        let resource = format!("{plural}/{}", requirement.subresource);
+        needed
+            .extend(requirement.verbs.iter().map(|verb| format!("{verb} {group} {}", resource.trim_end_matches('/'))));
+    }
+    assert_eq!(granted, needed);
 }

@@ -4,6 +4,7 @@ mod evidence;
 mod gate;
 mod options;
 mod owners;
+mod planned;
 mod roles;
 mod test_command;
 

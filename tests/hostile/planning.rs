@@ -1,0 +1,122 @@
+//! Attacks through `spec.test`, and on the service accounts for tests.
+
+use std::{env, process::Command};
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::support::{Namespace, Operator};
+use soak_api::{Reason, RunState};
+
+async fn namespace_with_shop() -> Namespace {
+    let namespace = Namespace::create("hostile-test").await;
+    let labels = json!({"app": "shop"});
+    let container = json!({"name": "secret-name", "image": "localhost/busybox:1", "command": ["true"]});
+    let pod =
+        json!({"metadata": {"labels": labels}, "spec": {"nodeSelector": {"no": "node"}, "containers": [container]}});
+    let deployment = json!({"selector": {"matchLabels": labels}, "template": pod});
+    let service = json!({"selector": labels, "ports": [{"name": "http", "port": 80}]});
+    for (version, kind, spec) in [("apps/v1", "Deployment", deployment), ("v1", "Service", service)] {
+        namespace.apply(json!({"apiVersion": version, "kind": kind, "metadata": {"name": "shop"}, "spec": spec})).await;
+    }
+    namespace
+}
+
+async fn allow_reading(namespace: &Namespace, resources: &[&str]) {
+    let rules = json!([{"apiGroups": ["", "apps", "policy"], "resources": resources, "verbs": ["get", "list"]}]);
+    namespace.allow(&resources[0].replace('/', "-"), rules).await;
+}
+
+async fn plan(namespace: &Namespace, name: &str, openapi: &Value) -> RunState {
+    let test = json!({"workloadRef": {"kind": "Deployment", "name": "shop"}, "openapi": openapi});
+    namespace.create_run(name, json!({"dryRun": true, "test": test})).await;
+    namespace.wait_until_finished(name).await.status.unwrap()
+}
+
+async fn store(namespace: &Namespace, name: &str, text: &str) -> Value {
+    let data = json!({"api": text});
+    namespace.apply(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data})).await;
+    json!({"configMapKeyRef": {"name": name, "key": "api"}})
+}
+
+#[tokio::test]
+async fn test_reads_nothing_that_its_account_cannot() {
+    let namespace = namespace_with_shop().await;
+    let _operator = Operator::start(&namespace);
+    let document = store(&namespace, "private", "openapi: 3.0.0\npaths: {/secret-path: {get: {}}}").await;
+    let assert_denied = |status: RunState, resource: &str| {
+        assert!(status.reason == Reason::PermissionDenied && status.message.contains(resource), "{}", status.message);
+        assert!(!json!(status.test_plan).to_string().contains("secret-"));
+    };
+    assert_denied(plan(&namespace, "workload", &Value::Null).await, "deployments");
+    allow_reading(&namespace, &["deployments", "services", "pods", "poddisruptionbudgets"]).await;
+    assert_denied(plan(&namespace, "document", &document).await, "configmaps");
+
+    allow_reading(&namespace, &["services/proxy", "configmaps"]).await;
+    let beyond_service = json!({"path": "/../../../configmaps/private"});
+    let status = plan(&namespace, "path", &beyond_service).await;
+    assert!(
+        status.message.contains("spec.test.openapi.path") && !status.message.contains("secret-"),
+        "{}",
+        status.message
+    );
+    namespace.delete().await;
+}
+
+#[tokio::test]
+async fn oversized_openapi_spec_is_refused_and_next_test_is_planned() {
+    let namespace = namespace_with_shop().await;
+    allow_reading(&namespace, &["deployments", "services", "pods", "poddisruptionbudgets", "configmaps"]).await;
+    let _operator = Operator::start(&namespace);
+    let aliases: Vec<String> = (1..30).map(|it| format!("a{it}: &a{it} [*a{0}, *a{0}]", it - 1)).collect();
+    let parameters: Vec<Value> = (0..5_000).map(|it| json!({"name": format!("p{it}"), "in": "query"})).collect();
+    let paths: Value = (0..20_000).map(|it| (format!("/p{it}"), json!({"$ref": "#/item"}))).collect();
+    let references = json!({"openapi": "3.0.0", "paths": paths, "item": {"get": {"parameters": parameters}}});
+    for (name, text) in [
+        ("aliases", format!("openapi: 3.0.0\na0: &a0 [x]\n{}", aliases.join("\n"))),
+        ("nesting", format!("openapi: 3.0.0\na: {}", "[".repeat(900_000))),
+        ("references", references.to_string()),
+    ] {
+        let status = plan(&namespace, name, &store(&namespace, name, &text).await).await;
+        assert!(
+            status.reason == Reason::TestRefused && status.message.contains("spec.test.openapi"),
+            "{}",
+            status.message
+        );
+    }
+    let harmless = store(&namespace, "harmless", "openapi: 3.0.0\npaths: {/items: {get: {}}}").await;
+    namespace.allow("all", json!([{"apiGroups": ["", "apps", "soak.dev"], "resources": ["*"], "verbs": ["*"]}])).await;
+    assert_eq!(plan(&namespace, "harmless", &harmless).await.test_plan.unwrap().requests, ["GET /items"]);
+    namespace.delete().await;
+}
+
+/// A test could otherwise act as each account of its namespace, and a schedule could read Secrets.
+#[test]
+fn accounts_for_tests_have_no_token_and_cannot_gain_permissions() {
+    let output = Command::new(env::var_os("SOAK_TEST_HELM").unwrap())
+        .args(["template", concat!(env!("CARGO_MANIFEST_DIR"), "/charts/soak-operator")])
+        .args(["--show-only=templates/test-accounts.yaml", "--set=rbac.testAccounts=true,rbac.tenantNamespaces={a,*}"])
+        .output()
+        .unwrap();
+    let objects: Vec<Value> =
+        serde_yaml_ng::Deserializer::from_slice(&output.stdout).map(|it| Value::deserialize(it).unwrap()).collect();
+    assert_eq!(objects.len(), 6, "{}", String::from_utf8_lossy(&output.stderr));
+    for object in objects {
+        match object["kind"].as_str().unwrap() {
+            "ServiceAccount" => assert_eq!(object["automountServiceAccountToken"], false),
+            "RoleBinding" => assert_eq!(object["subjects"][0]["namespace"], object["metadata"]["namespace"]),
+            "ClusterRole" => {
+                let is_scheduler = object["metadata"]["name"] == "soak-scheduler";
+                for rule in object["rules"].as_array().unwrap() {
+                    let text = rule.to_string();
+                    let starts_runs = text.contains("soakruns") && text.contains("create");
+                    assert_eq!(starts_runs, is_scheduler, "{rule}");
+                    for part in ["*", "rbac", "serviceaccounts", "impersonate", "escalate", "nodes", "status"] {
+                        assert!(!text.contains(part), "{rule}");
+                    }
+                }
+            }
+            other => panic!("unexpected {other}"),
+        }
+    }
+}
