@@ -10812,7 +10812,7 @@ spec:
                 nullable: true
                 properties:
                   accept:
-                    description: 'Intended changes of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price".'
+                    description: 'Intended changes of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price". With cpu or memory, the release may need more of that.'
                     items:
                       maxLength: 1024
                       minLength: 1
@@ -10891,7 +10891,7 @@ spec:
                     maxItems: 16
                     type: array
                   ignore:
-                    description: Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies.
+                    description: Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies. With cpu, a container may stay busy without requests.
                     items:
                       maxLength: 160
                       minLength: 1
@@ -10967,6 +10967,16 @@ spec:
                     required:
                     - configMapKeyRef
                     type: object
+                  maxFailureRate:
+                    description: Share of the requests that may fail outside of faults, such as 0.1%. Defaults to 0%.
+                    maxLength: 16
+                    nullable: true
+                    type: string
+                  maxLatency:
+                    description: Limit for the 99th percentile of the latency in each minute. Defaults to the timeout of the port's probe, and to none for a script.
+                    maxLength: 32
+                    nullable: true
+                    type: string
                   methods:
                     description: Methods of the operations of the OpenAPI spec that the load sends. Defaults to GET,HEAD.
                     items:
@@ -10987,6 +10997,9 @@ spec:
                     maxLength: 255
                     nullable: true
                     type: string
+                  noSignals:
+                    description: Whether the inspector sends no signal to a JVM or Node.js, whose heap it then can't measure.
+                    type: boolean
                   openapi:
                     description: OpenAPI spec whose operations the load sends, with at most 1 MiB. It can have the version 2.0, 3.0, 3.1 or 3.2, as JSON or YAML.
                     nullable: true
@@ -11054,6 +11067,11 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  recoveryTimeout:
+                    description: Time within which the service must recover from a fault of clients or of the network. Defaults to 90s.
+                    maxLength: 32
+                    nullable: true
+                    type: string
                   strict:
                     description: Whether the test refuses to start if permissions or policies rule out a part of it.
                     type: boolean
@@ -11404,7 +11422,7 @@ spec:
                       description: Claim with its figures.
                       type: string
                     skip:
-                      description: Way to leave this test out.
+                      description: Way to allow it.
                       nullable: true
                       type: string
                   required:
@@ -11504,6 +11522,10 @@ spec:
                     description: Service and port that get the load.
                     nullable: true
                     type: string
+                  command:
+                    description: Call of `kubectl soak test` that has started the test.
+                    nullable: true
+                    type: string
                   container:
                     description: Container that is inspected, and whose log is read.
                     nullable: true
@@ -11514,7 +11536,6 @@ spec:
                     type: string
                   duration:
                     description: Time that the test takes for a healthy service.
-                    maxLength: 32
                     nullable: true
                     type: string
                   faults:
@@ -11548,6 +11569,21 @@ spec:
                           type: string
                       type: object
                     type: array
+                  longer:
+                    description: Longer test, which would find slower leaks.
+                    nullable: true
+                    properties:
+                      duration:
+                        description: Duration of that test.
+                        type: string
+                      factor:
+                        description: Factor by which it leaves the pods alone for longer.
+                        format: double
+                        type: number
+                    required:
+                    - duration
+                    - factor
+                    type: object
                   notes:
                     description: Weaknesses of the workload, and risks of the test.
                     items:
@@ -11572,6 +11608,11 @@ spec:
                     description: Label that the namespace lacks, as `KEY=VALUE`. Without it, only a dry run is possible.
                     nullable: true
                     type: string
+                  rounds:
+                    description: Number of times that the faults of clients and of the network occur.
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                   workloadRef:
                     description: Workload that is tested.
                     properties:

@@ -88,6 +88,16 @@ pub fn value(value: f64, unit: &str) -> String {
     }
 }
 
+/// Formats a fraction as a percentage. Values near 0 % and 100 % have one more digit, unless it is zero.
+pub fn percent(share: f64) -> String {
+    let percent = share * 100.0;
+    let distance = percent.abs().min((100.0 - percent).abs());
+    let digits = usize::from(distance > 0.0 && distance < 5.0);
+    let text = format!("{percent:.digits$}").replace('-', "−");
+    let text = text.strip_suffix(".0").unwrap_or(&text);
+    if text == "−0" { "0 %".to_owned() } else { format!("{text} %") }
+}
+
 /// Formats a number of bytes: `512 B`, `48 MiB`, `1.5 GiB`.
 pub fn bytes(value: f64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];

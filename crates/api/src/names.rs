@@ -79,6 +79,10 @@ pub mod label {
         pub const TEST: &str = "soak.dev/test";
         /// Annotation of such an object with the namespace and the name of the run that needs it.
         pub const TEST_RUN: &str = "soak.dev/test-run";
+        /// Annotation of a run with the call of `kubectl soak test` that has created it.
+        pub const TEST_COMMAND: &str = "soak.dev/test-command";
+        /// Annotation of a run without `spec.test` with the plan that this command has made, as JSON.
+        pub const TEST_PLAN: &str = "soak.dev/test-plan";
         /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.
         pub const UNVERIFIED: &str = "soak.dev/unverified";
         /// Annotation of a pod with the names of the containers in its manifest, separated by commas. Admission webhooks can add others.

@@ -83,6 +83,20 @@ pub fn printable(text: &str) -> String {
     safe
 }
 
+/// Returns the first sentence of a message. The further ones of the scheduler are about claims and preemption.
+pub fn first_sentence(message: &str) -> &str {
+    message.split_once(". ").map_or(message, |(first, _)| first)
+}
+
+/// Returns a word that a shell reads as one argument.
+pub fn quote_for_shell(word: &str) -> String {
+    if !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "=,.-_:/@+".contains(c)) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@
 //! enough to explain the delay. A pod that hangs doesn't wait for a processor, so it still fails.
 //!
 //! No inspector sees a starved dependency. But after a careful repair has shown that new pods are just as slow, a node without idle time is
-//! enough to excuse a delay.
+//! enough to excuse a delay. The checks of a test get no such control, so for them it is enough that other programs use most of a full node.
 
 #![expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^53")]
 
@@ -45,6 +45,8 @@ const PROBE_DELAY: f64 = 5.0;
 pub(crate) struct Overloads {
     /// Those in which other programs have starved a pod.
     starved: Vec<Overload>,
+    /// Times of those in which other programs have used most of the node. Only a test has them.
+    crowded: Vec<TimeSpan>,
     /// Times of all of them.
     full: Vec<TimeSpan>,
     /// Whether new pods have been just as slow on such a node.
@@ -71,10 +73,16 @@ impl Overloads {
             let throttled = readings.cpu().filter(|sample| starvation::is_throttled(sample));
             let throttled: Vec<i64> = throttled.map(|sample| sample.until).collect();
             let is_at_limit = |sample: &CpuSample| throttled.iter().any(|at| at.abs_diff(sample.until) <= LIMIT_MILLIS);
-            for sample in readings.cpu().filter(|sample| is_starved(sample) && !is_at_limit(sample)) {
+            for sample in readings.cpu().filter(|sample| is_node_full(sample) && !is_at_limit(sample)) {
                 let own = workers + all.clone().map(|it| cores_on_full_nodes(it, sample)).sum::<f64>();
                 let time = time_of(sample);
-                if own * sample.seconds <= MAX_OWN * sample.node_used && !is_stressed(plan, status, time) {
+                if own * sample.seconds > MAX_OWN * sample.node_used || is_stressed(plan, status, time) {
+                    continue;
+                }
+                if status.test_plan.is_some() {
+                    found.crowded.push(time);
+                }
+                if sample.waited > sample.used {
                     found.starved.push(Overload { pod: inspection.pod.clone(), time, sample: *sample });
                 }
             }
@@ -89,6 +97,11 @@ impl Overloads {
             sample.waited >= needed && pod.is_none_or(|pod| pod == own)
         };
         cover_most(self.starved.iter().filter(is_enough).map(|overload| overload.time).collect(), time)
+    }
+
+    /// Returns whether other programs can have starved a dependency of a test during most of a time.
+    pub(crate) fn is_node_crowded(&self, time: TimeSpan) -> bool {
+        cover_most(self.crowded.clone(), time)
     }
 
     /// Returns whether a node had no idle time during most of a time.
@@ -127,11 +140,6 @@ fn cover_most(mut spans: Vec<TimeSpan>, time: TimeSpan) -> bool {
 
 fn is_node_full(sample: &CpuSample) -> bool {
     sample.node_used > 0.0 && sample.node_idle <= MAX_IDLE * (sample.node_used + sample.node_idle)
-}
-
-/// Returns whether a container has waited longer than it has run.
-fn is_starved(sample: &CpuSample) -> bool {
-    is_node_full(sample) && sample.waited > sample.used
 }
 
 /// Returns the cores that the pods of a monitor have used during a sample. Any of them on a full node can share that of the sample.

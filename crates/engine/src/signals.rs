@@ -84,7 +84,7 @@ pub(crate) fn describe(signal: &SentSignal) -> String {
     let effect = if signal.has_exited() { "exited on" } else { "did not respond to" };
     format!(
         "pod {pod} {effect} the {name} with which the inspector measures the heap, so its image got no more signals; \
-         set podLeaks.forceCollections: false"
+         set forceCollections: false"
     )
 }
 

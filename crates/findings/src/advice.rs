@@ -1,15 +1,19 @@
-//! Fix for each kind of finding, and the way to leave its test out. `docs/reference/findings.md` has the long form.
+//! Fix for each kind of finding, and the way to allow it. `docs/reference/findings.md` has the long form.
 
-use crate::words;
+use crate::{
+    reader::{Allow, Reader},
+    words,
+};
 use soak_analysis::load::cause;
 use soak_api::{
-    Reason,
-    checkpoint::{Cause, CheckResult, ResidueEvidence, Resource},
+    MetricName, Reason, RequestFigure,
+    checkpoint::{Cause, CheckResult, GapCause, NextStep, ResidueEvidence, Resource, Runtime, Unmeasured},
     findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RestartCause},
+    format,
+    spec::criteria::Statistic,
 };
 
-pub(crate) const BUSY_NODE: &str =
-    "repeat the run on a node with free processors, or raise the CPU requests of the pods";
+pub(crate) const BUSY_NODE: &str = "repeat the run on a node with idle CPU, or raise the CPU requests of the pods";
 pub(crate) const STARVED_DEPENDENCY: &str =
     "repeat the run on a node with idle CPU, or give the dependencies of the service CPU requests";
 pub(crate) const OUTSIDE_CAUSE: &str = "check the dependencies of the service and its network, and repeat the run";
@@ -17,13 +21,18 @@ pub(crate) const UNREPAIRED: &str = "the service may still be broken, so check i
 const OVERLOAD: &str =
     "limit retries with a budget and a backoff, and limit queues, so that work that nothing waits for is dropped";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
+pub(crate) const UNDECIDED_TEST: &str = "repeat the test with a longer --duration, or a higher --rate";
 pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with --duration";
 /// Fix for a gap whose message names its cause.
 pub const REPEAT: &str = "remove the cause, and repeat the run";
+pub(crate) const READ_EVENTS: &str = "read the events and logs of the pods, which kubectl soak logs --failed shows";
+pub(crate) const READ_REPORT: &str = "read why in the report, and repeat the test";
+pub(crate) const START_LOAD: &str = "remove the cause, which kubectl soak events shows, and repeat the test";
 pub(crate) const FIX_FIRST: &str = "fix that finding, and repeat the run";
 pub(crate) const UNPROVEN: &str = "repeat only this fault in a longer run, and watch whether the resource levels off";
 pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its growth in a longer run";
-pub(crate) const NO_PEERS: &str = "nothing, if they need none; otherwise, request a path that needs one with --path";
+pub(crate) const NO_PEERS: &str = "nothing, if they need none; otherwise, send a request that needs one";
+pub(crate) const NO_EFFECT: &str = "send a request that needs the dependency, with --path";
 pub(crate) const SHORTFALL: &str = "remove the reason, because the recovery from this fault is untested";
 pub(crate) const REJECTED: &str =
     "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
@@ -31,7 +40,7 @@ pub(crate) const REJECTED: &str =
 /// Advice for one finding.
 pub(crate) struct Advice {
     pub fix: String,
-    pub skip: Option<String>,
+    pub allow: Option<Allow>,
 }
 
 /// Returns the fix for a reason, without the links of the reference.
@@ -49,34 +58,25 @@ pub(crate) fn for_reason(reason: &Reason) -> String {
     describe_fix(reason).unwrap_or_else(|| "read the logs of that time with kubectl soak logs --failed".into())
 }
 
-/// Returns how to leave a fault out. The steps of `init` have the names of its option.
-fn skip_fault(fault: &Fault) -> String {
-    if fault.behavior.is_some() && fault.behavior == fault.step.parse().ok() {
-        format!("--faults all,-{}", fault.step)
-    } else {
-        format!("remove the step {}", fault.path())
-    }
-}
-
 pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice {
-    let own_skip = match &incident.source {
-        Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => {
-            Some(format!("--ignore-log PATTERN, which sets podLogs.ignore of the monitor {monitor}"))
-        }
-        Cause::Alert { monitor, alert } => Some(format!("give the alert {monitor}/{alert} the policy Record")),
-        Cause::Step { phase, step } => Some(format!("set continueOnFailure on the step {phase}/{step}")),
+    let own = match incident.source.clone() {
+        Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(Allow::Line { monitor }),
+        Cause::Alert { monitor, alert } => Some(Allow::Alert { monitor, alert }),
+        Cause::Step { phase, step } => Some(Allow::Step { phase, step }),
         _ => None,
     };
-    let of_fault = fault.map(skip_fault).or_else(|| own_skip.clone());
-    let (fix, skip) = match incident.kind {
-        IncidentKind::NoRecovery if incident.diagnosis == Some(Diagnosis::Overload) => (OVERLOAD.into(), of_fault),
-        IncidentKind::NoRecovery => (for_recovery(fault), of_fault),
-        IncidentKind::Restart(cause) => (for_restart(cause, fault), of_fault),
-        IncidentKind::LogMatch => (LOG_MATCH.into(), own_skip),
-        IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own_skip),
-        IncidentKind::Step => (for_reason(&incident.reason), own_skip),
+    let of_fault = |allow: fn(Fault) -> Allow| fault.cloned().map(allow).or_else(|| own.clone());
+    let (fix, allow) = match incident.kind {
+        IncidentKind::NoRecovery if incident.diagnosis == Some(Diagnosis::Overload) => {
+            (OVERLOAD.into(), of_fault(Allow::Fault))
+        }
+        IncidentKind::NoRecovery => (for_recovery(fault), of_fault(Allow::SlowRecovery)),
+        IncidentKind::Restart(cause) => (for_restart(cause, fault), of_fault(Allow::Fault)),
+        IncidentKind::LogMatch => (LOG_MATCH.into(), own),
+        IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own),
+        IncidentKind::Step => (for_reason(&incident.reason), own),
     };
-    Advice { fix, skip }
+    Advice { fix, allow }
 }
 
 const LOG_MATCH: &str = "fix the error that the line reports; kubectl soak logs --failed shows the lines around it";
@@ -123,37 +123,95 @@ fn for_restart(cause: RestartCause, fault: Option<&Fault>) -> String {
     }
 }
 
-pub(crate) fn for_check(kind: FindingKind, CheckResult { status, evidence }: &CheckResult) -> Advice {
-    let raise = format!("raise the threshold of the check {}", status.name);
+pub(crate) fn for_check(kind: FindingKind, result: &CheckResult, reader: Reader<'_>) -> Advice {
+    let (evidence, is_test) = (&result.evidence, reader.test().is_some());
     let error = evidence.failed_requests.by_cause.iter().max_by_key(|(_, count)| **count);
-    let (fix, skip) = match (kind, error.map(|(error, _)| error.as_str())) {
-        (FindingKind::Spin, _) => (
-            "find the loop that never waits, such as a retry without a backoff; podLeaks.profileCpu names its function",
-            "remove the step that pauses the loads".into(),
-        ),
-        (FindingKind::ChangedResponse, _) => {
-            ("restore the old response, because clients rely on it", "name the operation in --accept".into())
+    let fix = match (kind, error.map(|(error, _)| error.as_str())) {
+        (FindingKind::Spin, _) if is_test => "find the loop that never waits, such as a retry without a backoff",
+        (FindingKind::Spin, _) => {
+            "find the loop that never waits, such as a retry without a backoff; podLeaks.profileCpu names its function"
         }
+        (FindingKind::ChangedResponse, _) => "restore the old response, because clients rely on it",
         (FindingKind::Regression, _) if evidence.release.is_some() => {
-            ("look at what the release has changed in this operation", "name the operation in --accept".into())
+            "look at what the release has changed in this operation"
         }
-        (FindingKind::Regression, _) => ("look at what has changed since the faster version", raise),
-        (FindingKind::Leak, _) => ("find what the program keeps; a podLeaks monitor names the function", raise),
-        (FindingKind::LogMatch, _) => (LOG_MATCH, raise),
-        (FindingKind::LostRequests, Some(cause::CONNECTION_REFUSED | cause::CONNECTION_CLOSED)) => (
-            "if pods stopped or started then, add a preStop sleep, finish open requests on SIGTERM, and add a readiness probe",
-            raise,
-        ),
-        (FindingKind::LostRequests, _) => (
-            "read the logs of that time with kubectl soak logs --failed; if pods started then, let them get ready only when they can serve",
-            raise,
-        ),
+        (FindingKind::Regression, _) => "look at what has changed since the faster version",
+        (FindingKind::Leak, _) if is_test => {
+            "find what the program keeps; with ephemeral containers, the test names it"
+        }
+        (FindingKind::Leak, _) => "find what the program keeps; a podLeaks monitor names the function",
+        (FindingKind::LogMatch, _) => LOG_MATCH,
+        (FindingKind::LostRequests, Some(cause::CONNECTION_REFUSED | cause::CONNECTION_CLOSED)) => {
+            "if pods stopped or started then, add a preStop sleep, finish open requests on SIGTERM, and add a readiness probe"
+        }
+        (FindingKind::LostRequests, _) => {
+            "read the logs of that time with kubectl soak logs --failed; if pods started then, let them get ready only when they can serve"
+        }
         _ if evidence.metric_name().figure().is_some() => {
-            ("look at that time in the timeline; if the pods lacked CPU, raise their limit or add replicas", raise)
+            "look at that time in the timeline; if the pods lacked CPU, raise their limit or add replicas"
         }
-        _ => ("compare the time of the worst samples with the faults in the timeline", raise),
+        _ => "compare the time of the worst samples with the faults in the timeline",
     };
-    Advice { fix: fix.into(), skip: Some(skip) }
+    Advice { fix: fix.into(), allow: Some(allow_check(kind, result, is_test)) }
+}
+
+fn allow_check(kind: FindingKind, CheckResult { status, evidence }: &CheckResult, is_test: bool) -> Allow {
+    let (check, value) = (status.name.clone(), evidence.value.unwrap_or(0.0));
+    match (kind, evidence.metric_name()) {
+        (FindingKind::Spin, _) => Allow::Spin,
+        _ if evidence.release.is_some() => Allow::Operation,
+        _ if evidence.statistic == Some(Statistic::Change) => Allow::Baseline { check },
+        (FindingKind::Regression, _) => Allow::Usage { check },
+        (FindingKind::LostRequests, _) => Allow::Failures { check, share: value },
+        (FindingKind::Leak, _) if is_test => Allow::Growth("memory".into()),
+        (FindingKind::LogMatch, MetricName::Monitor { monitor, .. }) => Allow::Line { monitor: monitor.into() },
+        (_, metric) if metric.figure() == Some(RequestFigure::Latency) => Allow::Latency { check, seconds: value },
+        _ => Allow::Check { check },
+    }
+}
+
+/// Returns the fix for a search for leaks that couldn't decide.
+pub(crate) fn for_open_leak(step: NextStep, resource: Option<&Resource>, reader: Reader<'_>) -> String {
+    let round_up =
+        |hours: f64| format::forecast(if hours < 3.0 { (hours * 60.0 - 1e-6).ceil() / 60.0 } else { hours.ceil() });
+    let resource = resource.map(ToString::to_string).unwrap_or_default();
+    match (step, reader.test()) {
+        (NextStep::RaiseLimit, _) => "raise the limit to see whether the growth ends".into(),
+        (NextStep::RunLonger { hours }, None) => {
+            format!("a decision needs a run with a duration of {}", round_up(hours))
+        }
+        (NextStep::LiveLonger { inspected_hours, hours }, None) => format!(
+            "the pod ran for only {} of the run, and a decision needs {} between two restarts, so lengthen the phase before them",
+            format::duration((inspected_hours * 3_600.0).round()),
+            round_up(hours),
+        ),
+        (NextStep::MeasureHeap, None) => {
+            "to decide, name a metric of its heap in podLeaks.gauges, and add memory to podLeaks.ignore".into()
+        }
+        (NextStep::Ignore, None) => format!("to go without, add {resource} to podLeaks.ignore"),
+        (NextStep::RepeatFaults, None) => "add cycles, which podLeaks.residues needs".into(),
+        (NextStep::RunLonger { hours } | NextStep::LiveLonger { hours, .. }, Some(plan)) => {
+            // Faults and restarts take up to half of a test.
+            let current = plan.duration.map_or(0.0, |it| it.as_std().as_secs_f64() / 60.0);
+            format!("repeat the test with --duration {}m", (120.0 * hours).max(2.0 * current).ceil())
+        }
+        (NextStep::MeasureHeap, Some(_)) => {
+            "watch the heap in the metrics of your runtime, and add --ignore memory".into()
+        }
+        (NextStep::Ignore, Some(_)) => format!("remove the cause, or go without it with --ignore {resource}"),
+        (NextStep::RepeatFaults, Some(_)) => "repeat the test with a longer --duration".into(),
+    }
+}
+
+pub(crate) const fn for_unmeasured(unmeasured: &Unmeasured) -> &'static str {
+    match (unmeasured.cause, unmeasured.runtime, &unmeasured.resource) {
+        (GapCause::Unwanted, ..) => "allow the signals, if the program tolerates them",
+        (GapCause::OtherProcesses, ..) => "nothing, if the processes do the same work",
+        (_, Runtime::Go, Resource::Heap | Resource::Goroutines) => {
+            "import net/http/pprof, and listen on a port of localhost"
+        }
+        _ => "remove that reason, if this resource matters",
+    }
 }
 
 pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advice {
@@ -164,10 +222,7 @@ pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advic
         Some(Resource::Processes) => "wait for each child process",
         _ => "find what keeps these objects, and remove them or limit their cache",
     };
-    Advice {
-        fix: format!("{fix}{site}"),
-        skip: resource.map(|resource| format!("--ignore {resource}, which sets podLeaks.ignore")),
-    }
+    Advice { fix: format!("{fix}{site}"), allow: resource.map(|resource| Allow::Growth(resource.to_string())) }
 }
 
 pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {
@@ -187,5 +242,5 @@ pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {
         }
         None => format!("release the {held} on the path that handles this fault"),
     };
-    Advice { fix, skip: Some(skip_fault(fault)) }
+    Advice { fix, allow: Some(Allow::Growth(residue.resource.to_string())) }
 }

@@ -33,7 +33,8 @@ pub(crate) fn find_for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Strin
     }
     let shortest = periods.iter().map(|period| (period.until - period.from).as_seconds_f64()).reduce(f64::min);
     let min_pause = LONG_PAUSE.max(shortest.unwrap_or(0.0) / 2.0);
-    Vec::from_iter(starvation(run.sections, &periods).or_else(|| collection(run.sections, &periods, min_pause)))
+    let found = starvation(run.sections, &periods).or_else(|| collection(run.sections, &periods, min_pause));
+    Vec::from_iter(found.map(|clause| run.reader.translate(&clause)))
 }
 
 pub(crate) fn find_for_check(run: &Run<'_>, evidence: &Evidence) -> Vec<String> {
@@ -51,7 +52,8 @@ pub(crate) fn find_for_check(run: &Run<'_>, evidence: &Evidence) -> Vec<String> 
     let late = load.filter(|load| load.late > load.total.figures.requests / REQUESTS_PER_LATE_ONE);
     let late = late.map(|load| format!("the workers lacked CPU, and started {} late", counted(load.late, "request")));
     // A starved container is slow in its collections too, so starvation explains more.
-    Vec::from_iter(starved.or_else(|| collection(run.sections, &evidence.periods, min_pause)).or(late))
+    let found = starved.or_else(|| collection(run.sections, &evidence.periods, min_pause)).or(late);
+    Vec::from_iter(found.map(|clause| run.reader.translate(&clause)))
 }
 
 /// Returns the clause about the longest starvation, if starvations cover at least half of most periods.

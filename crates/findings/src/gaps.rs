@@ -2,13 +2,15 @@
 
 use crate::{
     Found, Rank, Role, Run, advice,
-    checks::{MAX_CHECKS, residues},
+    checks::{MAX_CHECKS, describe_for_test, residues},
     words::{self, counted},
 };
 use soak_analysis::load::{MAX_NAMES, OTHER, SCRIPT};
 use soak_api::{
-    checkpoint::{Cause, CheckResult, Outcome},
+    RequestFigure,
+    checkpoint::{Cause, CheckResult, Outcome, RunPhase},
     findings::{FaultBehavior, FaultResult, Finding, FindingKind, Incident},
+    records::{CycleRecord, SummaryRecord, find_untested},
 };
 
 pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
@@ -17,7 +19,8 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
         let mut checks: Vec<&CheckResult> = run.summary.checks.iter().take(MAX_CHECKS).collect();
         // A check that only lacks its baseline is the least concern.
         checks.sort_by_key(|check| check.evidence.mean.is_some() && check.evidence.value.is_none());
-        found.extend(checks.iter().filter(|it| it.status.outcome == Outcome::Inconclusive).map(|it| undecided(it)));
+        found
+            .extend(checks.iter().filter(|it| it.status.outcome == Outcome::Inconclusive).map(|it| undecided(run, it)));
         found.extend(checks.iter().flat_map(|check| leak_gaps(run, check)));
     }
     found.extend(shortfalls(run));
@@ -26,6 +29,49 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
         found.extend(run.summary.not_tested.iter().map(|part| Found::new(words::not_tested(part), Rank::Check)));
     }
     found
+}
+
+/// Returns the gap for the usual parts that a successful run lacks, such as a load. The plan of a test names its own.
+pub fn find_missing_parts(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Option<Finding> {
+    let run = Run::new(summary, sections);
+    if summary.verdict.phase != RunPhase::Succeeded || summary.cycles.completed == 0 || run.is_test() {
+        return None;
+    }
+    let has_fault = !run.history.faults.is_empty() || !run.incidents.faults.is_empty();
+    let parts = find_untested(&summary.loads.iter().collect::<Vec<_>>(), has_fault, &summary.checks);
+    let message = format!("not tested: {}", parts.join(", "));
+    (!parts.is_empty()).then(|| gap(FindingKind::NotTested, "parts", message, "add them to the spec, if they matter"))
+}
+
+/// Removes the gaps of a test that only follow from another one, and words the others without cycles. One that prevents a success remains.
+pub(crate) fn simplify(run: &Run<'_>, all: &mut Vec<Found>) {
+    let [cycles, faults, optional_faults] =
+        [(FindingKind::Undecided, "cycles"), (FindingKind::Incomplete, "faults"), (FindingKind::NotTested, "faults")]
+            .map(|(kind, subject)| words::id(kind, subject));
+    let is_general = |it: &Found| [&cycles, &faults].contains(&&it.finding.id);
+    let has_cause = all.iter().any(|it| it.finding.kind.prevents_success() && !is_general(it));
+    all.retain(|it| it.finding.id != optional_faults && !(has_cause && is_general(it)));
+    for Found { finding, .. } in all.iter_mut().filter(|it| is_general(it)) {
+        let message =
+            if finding.id == faults { "some faults have not occurred" } else { "a part of the test was disturbed" };
+        (finding.message, finding.fix) = (message.into(), advice::READ_REPORT.into());
+    }
+    let is_of_load = |it: &Found| it.finding.kind.prevents_success() && matches!(it.finding.source, Cause::Load { .. });
+    if run.has_sent_nothing() && all.iter().any(is_of_load) {
+        all.retain(|it| !it.finding.kind.is_gap() || is_of_load(it));
+        for Found { finding, .. } in all.iter_mut().filter(|it| is_of_load(it)) {
+            if !run.has_ended_early() {
+                finding.message = "the pod of the load didn't start in time, so no request was sent".into();
+            }
+            advice::START_LOAD.clone_into(&mut finding.fix);
+        }
+    }
+}
+
+/// Returns the gaps for the parts that the plan of a finished test has left out.
+pub(crate) fn left_out(run: &Run<'_>) -> Vec<Finding> {
+    let parts = run.reader.test().filter(|_| run.is_judged()).into_iter().flat_map(|plan| &plan.left_out);
+    parts.map(|part| Finding { fix: part.fix.clone(), ..words::not_tested(&part.describe()) }).collect()
 }
 
 fn gap(kind: FindingKind, subject: &str, message: String, fix: &str) -> Finding {
@@ -65,18 +111,35 @@ pub(crate) fn unrepaired(step: Finding, incident: &Incident) -> Finding {
     Finding { during, first_at, source, ..gap(FindingKind::Incomplete, "repair", message, advice::UNREPAIRED) }
 }
 
-fn undecided(CheckResult { status, evidence }: &CheckResult) -> Found {
+fn undecided(run: &Run<'_>, CheckResult { status, evidence }: &CheckResult) -> Found {
     let source = Cause::Check { check: status.name.clone() };
     if evidence.is_node_busy {
-        let symptom = Finding { message: status.message.clone(), source, ..Finding::default() };
-        return Found::new(excuse(symptom), Rank::Check);
+        let message = describe_for_test(run, evidence).unwrap_or_else(|| status.message.clone());
+        return Found::new(excuse(Finding { message, source, ..Finding::default() }), Rank::Check);
     }
-    if evidence.leak.is_some() {
-        let finding = gap(FindingKind::Undecided, &status.name, status.message.clone(), advice::OPEN_LEAK);
+    if let Some(leak) = &evidence.leak {
+        let fix = leak.next_step.map(|step| advice::for_open_leak(step, leak.resource.as_ref(), run.reader));
+        let fix = fix.as_deref().unwrap_or(advice::OPEN_LEAK);
+        let finding = gap(FindingKind::Undecided, &status.name, status.message.clone(), fix);
         return Found { finding: Finding { source, ..finding }, rank: Rank::Check, role: Role::OpenLeak };
     }
-    let message = format!("check {} is inconclusive: {}", status.name, status.message);
-    Found::new(Finding { source, ..gap(FindingKind::Undecided, &status.name, message, advice::UNDECIDED) }, Rank::Check)
+    let is_latency = evidence.metric_name().figure() == Some(RequestFigure::Latency) && evidence.release.is_none();
+    let (message, fix) = if !run.is_test() {
+        (format!("check {} is inconclusive: {}", status.name, status.message), advice::UNDECIDED)
+    } else if evidence.mean.is_some() && evidence.value.is_none() {
+        ("the test has no baseline yet".into(), "nothing, because this test starts one")
+    } else if is_latency {
+        ("too few requests have ended to decide about their latency".into(), advice::UNDECIDED_TEST)
+    } else {
+        (status.message.clone(), advice::UNDECIDED_TEST)
+    };
+    Found::new(Finding { source, ..gap(FindingKind::Undecided, &status.name, message, fix) }, Rank::Check)
+}
+
+/// Returns the fix for the check of a `podLeaks` monitor in a run that is no test, if that check is inconclusive.
+pub fn describe_next_step(check: &CheckResult) -> Option<String> {
+    let leak = check.evidence.leak.as_ref()?;
+    Some(advice::for_open_leak(leak.next_step?, leak.resource.as_ref(), crate::Reader::Run))
 }
 
 fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
@@ -90,6 +153,10 @@ fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
             ..gap(FindingKind::Unproven, &subject, residue.message.clone(), advice::UNPROVEN)
         });
     }
+    for missing in check.evidence.leak.iter().flat_map(|leak| &leak.unmeasured) {
+        let part = format!("leaks of {} (because {})", missing.resource.noun(), missing.reason);
+        found.push(Finding { fix: advice::for_unmeasured(missing).into(), ..words::not_tested(&part) });
+    }
     for clause in check.evidence.leak.iter().flat_map(|leak| &leak.gaps) {
         found.push(gap(FindingKind::NotTested, &check.status.name, clause.clone(), advice::UNJUDGED_RESOURCE));
     }
@@ -99,7 +166,9 @@ fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
 /// Returns a gap for the faults that have done less than their specs say. Those with the same reason share one.
 fn shortfalls(run: &Run<'_>) -> Vec<Found> {
     let mut groups: Vec<Vec<&FaultResult>> = Vec::new();
-    for result in run.incidents.faults.iter().filter(|result| result.shortfall.is_some()) {
+    // The table of a test says that the service calls nothing.
+    let is_gap = |result: &&FaultResult| result.shortfall.is_some() && !(run.is_test() && has_no_peers(result));
+    for result in run.incidents.faults.iter().filter(is_gap) {
         let is_same = |it: &FaultResult| {
             if has_no_peers(it) {
                 has_no_peers(result)
@@ -119,6 +188,10 @@ fn shortfalls(run: &Run<'_>) -> Vec<Found> {
         let finding = if has_no_peers(first) {
             let message = format!("{faults} had nothing to act on, because the pods called no other server");
             gap(FindingKind::NotTested, "peers", message, advice::NO_PEERS)
+        } else if run.is_test() {
+            let message = format!("{faults} had too little effect: {}", first.shortfall.as_deref().unwrap_or_default());
+            let fix = if first.fault.peers.is_some() { advice::NO_EFFECT } else { advice::SHORTFALL };
+            gap(FindingKind::NotTested, &format!("fault/{}", first.fault.step), message, fix)
         } else {
             let (cycles, reason) = (counted(run.summary.cycles.completed.into(), "cycle"), first.shortfall.as_deref());
             let message = format!(

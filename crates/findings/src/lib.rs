@@ -2,7 +2,7 @@
 //!
 //! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
 //! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
-//! [`headline`] puts the verdict into one sentence.
+//! `reader` words the advice for the author of the run. [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
 //!
 //! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
 
@@ -11,10 +11,12 @@ mod causes;
 mod checks;
 pub mod circumstances;
 mod gaps;
-mod headline;
 mod incidents;
 mod older;
+pub mod parts;
+mod reader;
 mod sections;
+pub mod verdict;
 pub mod words;
 
 #[cfg(test)]
@@ -22,6 +24,7 @@ mod tests;
 
 use std::borrow::Cow;
 
+use reader::{Allow, Reader};
 use soak_api::{
     MetricName, Reason,
     checkpoint::{Cause, Resource, RunPhase, TimeRange},
@@ -31,8 +34,7 @@ use soak_api::{
 };
 
 pub use advice::{REPEAT, describe_fix};
-pub use gaps::excuse;
-pub use headline::headline;
+pub use gaps::{describe_next_step, excuse, find_missing_parts};
 pub use incidents::add_section;
 
 /// Maximum number of findings and gaps.
@@ -48,15 +50,21 @@ const MAX_MESSAGE: usize = 768;
 /// older releases didn't store.
 pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> {
     let run = Run::new(summary, sections);
-    let from_spec = run.incidents.from_spec.iter().map(|finding| Found::new(finding.clone(), Rank::Check));
+    // The plan of a test has the fix for each part that it leaves out.
+    let left_out = gaps::left_out(&run);
+    let from_spec = run.incidents.from_spec.iter().filter(|finding| left_out.iter().all(|it| it.id != finding.id));
+    let from_spec = from_spec.chain(&left_out).map(|finding| Found::new(finding.clone(), Rank::Check));
     let mut all: Vec<Found> = sections::find(&run).chain(checks::find(&run)).chain(from_spec).collect();
     all.extend(gaps::find(&run));
     all.extend(explain_ending(&run, &all));
+    if run.is_test() {
+        gaps::simplify(&run, &mut all);
+    }
     all.sort_by_key(|found| {
         let Finding { kind, first_at, .. } = found.finding;
         if kind.is_gap() { (Some(kind), Rank::Check, None) } else { (None, found.rank, first_at) }
     });
-    causes::fold(all).into_iter().take(MAX_FINDINGS).map(limit).collect()
+    causes::fold(all).into_iter().take(MAX_FINDINGS).map(|finding| finish(finding, run.reader)).collect()
 }
 
 /// Data from which the findings of a run are derived.
@@ -65,6 +73,7 @@ struct Run<'a> {
     sections: &'a [&'a CycleRecord],
     incidents: Cow<'a, Incidents>,
     history: Cow<'a, CycleHistory>,
+    reader: Reader<'a>,
 }
 
 impl<'a> Run<'a> {
@@ -74,7 +83,27 @@ impl<'a> Run<'a> {
             sections,
             incidents: older::incidents(summary, sections),
             history: older::history(summary, sections),
+            reader: Reader::of(summary),
         }
+    }
+
+    const fn is_test(&self) -> bool {
+        self.reader.test().is_some()
+    }
+
+    /// Returns whether the run has loads, but none of their requests has ended.
+    fn has_sent_nothing(&self) -> bool {
+        let loads = &self.summary.loads;
+        !loads.is_empty() && loads.iter().all(|load| load.total.figures.requests == 0)
+    }
+
+    fn allow(&self, allow: Option<&Allow>) -> Option<String> {
+        self.reader.describe(allow?)
+    }
+
+    /// Returns the name under which the reader knows a phase.
+    fn name_phase<'n>(&self, phase: &'n str) -> &'n str {
+        if self.is_test() { parts::name_of_phase(phase) } else { phase }
     }
 
     /// Returns whether the checks have their last results. Before that, only some failures are certain.
@@ -179,10 +208,11 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
         (Cause::Check { .. }, _) => FindingKind::CheckFailed,
         _ => FindingKind::StepFailed,
     };
+    let alert = run.summary.alerts.iter().rfind(|it| run.is_test() && verdict.cause.is_alert(&it.monitor, &it.alert));
     let finding = Finding {
         id: words::id(kind, &words::name_source(&verdict.cause)),
         kind,
-        message: verdict.message.clone(),
+        message: alert.map_or(&verdict.message, |alert| &alert.cause).clone(),
         fix: if kind.is_gap() { REPEAT.into() } else { advice::for_reason(&verdict.reason) },
         source: verdict.cause.clone(),
         ..Finding::default()
@@ -190,8 +220,12 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
     Some(Found::new(finding, if verdict.reason == Reason::LoadFailed { Rank::Cycle } else { Rank::Check }))
 }
 
-/// Limits the size of a finding, and puts each text on one line.
-fn limit(mut finding: Finding) -> Finding {
+/// Words a finding for its reader, limits its size, and puts each text on one line.
+fn finish(mut finding: Finding, reader: Reader<'_>) -> Finding {
+    finding.fix = reader.translate(&finding.fix);
+    if finding.kind.is_gap() {
+        finding.message = reader.translate(&finding.message);
+    }
     finding.details.truncate(MAX_DETAILS);
     for part in [&mut finding.message, &mut finding.fix].into_iter().chain(&mut finding.details) {
         *part = text::cut(&words::one_line(part), MAX_MESSAGE);

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps,
+    Found, Rank, Role, Run, advice, circumstances, gaps, parts,
     words::{self, count, counted, quote},
 };
 use soak_api::{
@@ -34,13 +34,16 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         }
         IncidentKind::NoRecovery => {
             let subject = fault.as_ref().map_or(source, |fault| fault.step.clone());
-            (FindingKind::NoRecovery, subject, describe_no_recovery(incident), Role::Outage(periods))
+            (FindingKind::NoRecovery, subject, describe_no_recovery(run, incident), Role::Outage(periods))
         }
         IncidentKind::LogMatch => (FindingKind::LogMatch, source, describe_alert(run, incident), Role::None),
         IncidentKind::Alert => (FindingKind::AlertFired, source, describe_alert(run, incident), Role::None),
         IncidentKind::Step => (FindingKind::StepFailed, source, describe_step(run, incident), Role::None),
     };
-    let advice = advice::for_incident(incident, fault.as_ref());
+    let mut advice = advice::for_incident(incident, fault.as_ref());
+    if kind == FindingKind::StepFailed && run.is_test() {
+        advice::READ_EVENTS.clone_into(&mut advice.fix);
+    }
     let finding = Finding {
         id: words::id(kind, &subject),
         kind,
@@ -49,12 +52,16 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         first_at: Some(incident.first_at),
         details: circumstances::find_for_incident(run, incident),
         fix: advice.fix,
-        skip: advice.skip,
+        skip: run.allow(advice.allow.as_ref()),
         source: incident.source.clone(),
     };
     match incident.diagnosis {
         Some(Diagnosis::Outside) => return Found::new(gaps::outside_cause(finding, incident), Rank::Check),
         Some(Diagnosis::Unrepaired) => return Found::new(gaps::unrepaired(finding, incident), Rank::Check),
+        _ if run.is_test() && incident.section == SectionKind::Setup => {
+            let kind = FindingKind::Incomplete;
+            return Found::new(Finding { id: words::id(kind, "start"), kind, ..finding }, Rank::Check);
+        }
         _ => {}
     }
     if incident.is_node_busy {
@@ -131,7 +138,7 @@ fn lines<'a>(run: &'a Run<'_>, name: Option<&'a str>) -> impl Iterator<Item = &'
     monitors.filter(move |monitor| name.is_none_or(|name| monitor.name == name)).flat_map(|monitor| &monitor.lines)
 }
 
-fn describe_no_recovery(incident: &Incident) -> String {
+fn describe_no_recovery(run: &Run<'_>, incident: &Incident) -> String {
     let message = without_advice(&incident.message);
     match incident.sections {
         _ if incident.diagnosis == Some(Diagnosis::Overload) => {
@@ -140,6 +147,7 @@ fn describe_no_recovery(incident: &Incident) -> String {
             )
         }
         0 | 1 => message.to_owned(),
+        times if run.is_test() => format!("{message}; this happened {times} times"),
         cycles => format!("{message}; this happened in {}", counted(cycles.into(), "cycle")),
     }
 }
@@ -151,6 +159,9 @@ fn describe_alert(run: &Run<'_>, incident: &Incident) -> String {
         }
         _ => None,
     };
+    if let Some(pod) = incident.pods.first().filter(|_| run.is_test() && incident.kind == IncidentKind::LogMatch) {
+        return line.unwrap_or_else(|| format!("pod {pod} logged a crash or a stack trace"));
+    }
     let claim = line.unwrap_or_else(|| incident.message.clone());
     if incident.section == SectionKind::Cycle {
         return format!("{claim}, and the run failed in {}", describe_cycles(run, incident));
@@ -160,14 +171,16 @@ fn describe_alert(run: &Run<'_>, incident: &Incident) -> String {
 
 fn describe_step(run: &Run<'_>, incident: &Incident) -> String {
     let subject = match (&incident.source, incident.section) {
+        (_, SectionKind::Setup) if run.is_test() => "the start of the test".into(),
+        (Cause::Step { phase, step }, _) if run.is_test() => format!("the part {}", parts::name_of_step(phase, step)),
         (Cause::Step { phase, step }, _) => format!("step {phase}/{step}"),
         (_, SectionKind::Cycle) => "the run".into(),
         (_, SectionKind::Setup) => "the setup".into(),
         (_, SectionKind::Cleanup) => "the cleanup".into(),
     };
     let failed = match incident.section {
-        SectionKind::Cycle => format!("{subject} failed in {}", describe_cycles(run, incident)),
-        SectionKind::Setup | SectionKind::Cleanup => format!("{subject} failed"),
+        SectionKind::Cycle if !run.is_test() => format!("{subject} failed in {}", describe_cycles(run, incident)),
+        _ => format!("{subject} failed"),
     };
     match describe_unready_pod(run, incident) {
         Some(pod) => format!("{pod}, so {failed}"),

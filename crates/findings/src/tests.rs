@@ -81,7 +81,10 @@ fn back_off_and_lost_requests_are_part_of_kills_by_probe() {
     let cycle = cycle(&steps, &[(50, "LivenessProbe")]);
     let [finding] = &find(&summary(RunPhase::Failed, &cycle, json!([errors(60)])), &[])[..] else { panic!("not one") };
     assert_eq!(finding.message, "the liveness probe killed pod app-x7k2p during a stall of db:5432");
-    assert_eq!((&*finding.id, finding.skip.as_deref()), ("killed-by-probe/liveness", Some("--faults all,-stall")));
+    assert_eq!(
+        (&*finding.id, finding.skip.as_deref()),
+        ("killed-by-probe/liveness", Some("remove the step faults/stall"))
+    );
     assert!(finding.fix.contains("wait for db:5432") && finding.details.len() == 2, "{finding:?}");
 }
 
@@ -146,7 +149,7 @@ fn event_that_ends_run_as_inconclusive_is_its_only_gap() {
     summary.incidents.as_mut().unwrap().are_criteria_evaluated = false;
     summary.findings = find(&summary, &[]);
     assert_eq!(summary.findings.iter().map(|it| it.kind).collect::<Vec<_>>(), [FindingKind::Incomplete]);
-    assert_eq!(headline(&summary, &[], &summary.findings), "The old image is restored.");
+    assert_eq!(verdict::headline(&summary, &[], &summary.findings), "The old image is restored.");
 }
 
 #[test]
@@ -167,7 +170,7 @@ fn success_names_its_proofs_and_faults_without_peers() {
     let expected = "The load recovered from 1 fault within 10 s; none of 900 requests failed outside of faults; \
         no leak showed within 15 min; 1 of 1 cycle and 2 checks succeeded, with 2 injected faults; \
         the fault reset had nothing to act on, because the pods called no other server.";
-    assert_eq!(headline(&summary, &[], &find(&summary, &[])), expected);
+    assert_eq!(verdict::headline(&summary, &[], &find(&summary, &[])), expected);
 }
 
 #[test]

@@ -14,6 +14,8 @@ const MAX_QUOTE: usize = 200;
 const MAX_PEERS: usize = 48;
 /// Maximum length of an ID in bytes.
 const MAX_ID: usize = 160;
+/// Maximum number of words in the ID of a part that was left out.
+const MAX_ID_WORDS: usize = 5;
 
 /// Returns a text on one line, with a capital letter and a period.
 pub fn sentence(text: &str) -> String {
@@ -90,7 +92,7 @@ pub fn title(fault: &Fault) -> String {
 
 /// Names the servers whose connections a fault has affected.
 pub fn peers(fault: &Fault) -> String {
-    fault.peers.as_ref().map_or_else(|| "the peers".into(), |peers| text::cut(peers, MAX_PEERS))
+    fault.peers.as_ref().map_or_else(|| "the dependencies".into(), |peers| text::cut(peers, MAX_PEERS))
 }
 
 /// Returns an ID such as `no-recovery/stall`. `subject` must be the same in the next run.
@@ -135,8 +137,9 @@ pub(crate) fn name_site(site: &str) -> String {
 /// Returns the gap for a part of a soak that was left out, such as `the fault kill (because of ...)`.
 pub fn not_tested(part: &str) -> Finding {
     let subject = part.split_once(" (").map_or(part, |(subject, _)| subject);
+    let words = subject.split([' ', ',']).filter(|word| !["a", "the", "of", "fault", "faults"].contains(word));
     Finding {
-        id: id(FindingKind::NotTested, subject),
+        id: id(FindingKind::NotTested, &words.take(MAX_ID_WORDS).collect::<Vec<_>>().join(" ")),
         kind: FindingKind::NotTested,
         message: format!("not tested: {part}"),
         fix: "remove the reason, or test this part in another way".into(),

@@ -17,7 +17,7 @@ use soak_api::{
     gitops::Tool,
     records::digest,
     spec::test::WorkloadRef,
-    status::test_plan::{LeftOut, TestPlan},
+    status::test_plan::{LeftOut, LongerTest, TestPlan},
     text,
 };
 use soak_findings::words;
@@ -90,6 +90,8 @@ impl Design<'_> {
             rate: (!requests.is_empty()).then_some(self.rate),
             faults: self.faults.in_order().iter().map(|fault| fault.name.into()).collect(),
             duration: Some(Duration::from_secs(self.times.total_seconds)),
+            rounds: self.times.cycles.try_into().ok(),
+            longer: self.longer_test(),
             actions: self.actions(),
             notes: self.notes().iter().take(MAX_NOTES).map(cut).collect(),
             left_out: self
@@ -99,10 +101,22 @@ impl Design<'_> {
                 .collect(),
             required_label: None,
             digest: None,
+            command: None,
         };
         let agreed = (&plan.address, &requests, plan.rate, &plan.faults, &plan.actions, &plan.container);
         plan.digest = Some(digest(&serde_json::json!(agreed).to_string()));
         plan
+    }
+
+    /// Returns the next usual duration that finds much slower leaks.
+    #[expect(clippy::cast_precision_loss, reason = "times are far below 2^53")]
+    fn longer_test(&self) -> Option<LongerTest> {
+        let seconds =
+            [1, 8, 72].map(|hours| hours * 3_600).into_iter().find(|it| *it >= 4 * self.times.total_seconds)?;
+        let duration = Duration::from_secs(seconds);
+        let longer = Timetable::new(Some(duration), &self.faults, self.release.is_some(), true).ok()?;
+        let factor = longer.unbroken_seconds() as f64 / self.times.unbroken_seconds() as f64;
+        Some(LongerTest { duration, factor: factor.floor() })
     }
 
     /// Says what the soak sends, and what it leaves out.
@@ -115,7 +129,7 @@ impl Design<'_> {
             }
             // The plan of a test has the requests.
             (None, Ok(traffic)) => (!self.is_test() || traffic.is_tcp()).then(|| traffic.describe()),
-            (None, Err(cause)) => Some(format!("The soak sends no load and tests no work, because {cause}.")),
+            (None, Err(cause)) => Some(format!("The test sends no load and tests no work, because {cause}.")),
         });
         let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
         if is_http && self.workload.script.is_none() && !self.options.has_paths(self.workload) {
@@ -146,9 +160,7 @@ impl Design<'_> {
             lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add --ignore heap.".into());
         }
         if !self.has_log_monitor() {
-            lines.push(format!(
-                "The soak searches no logs, because a monitor covers at most {MAX_LOGGED_REPLICAS} replicas."
-            ));
+            lines.push(format!("The test searches no logs, because it can follow at most {MAX_LOGGED_REPLICAS} pods."));
         }
         lines
     }
@@ -158,7 +170,7 @@ impl Design<'_> {
         let minutes = self.times.total_seconds.div_ceil(60);
         let mut lines = vec![
             format!(
-                "The soak measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."
+                "The test measures {old_image}, then {image}, and then the old image again. It takes about {minutes} minutes."
             ),
             "Caution: the rollback restores the image, but no data that the new one has migrated.".into(),
             match release.gitops {
@@ -245,7 +257,8 @@ impl Design<'_> {
             actions.push("creates a Service for that time, which selects only these pods".into());
         }
         if self.inspects() {
-            actions.push("inspects the pods, with a signal to a JVM or Node.js".into());
+            let signal = if self.options.no_signals { "without signals" } else { "with a signal to a JVM or Node.js" };
+            actions.push(format!("inspects the pods, {signal}"));
         }
         if !faults.repeated.is_empty() {
             actions

@@ -29,13 +29,13 @@ pub mod yaml;
 use design::Design;
 use soak_api::{
     SoakRunSpec,
-    spec::test::{TestOptions, WorkloadKind},
+    spec::test::{TestOptions, WorkloadKind, name_fields},
     status::test_plan::TestPlan,
 };
 
 pub use design::short_name;
 pub use hints::describe_plan;
-pub use options::{check_fault, check_options, check_pattern, check_test, name_fields};
+pub use options::{check_fault, check_options, check_pattern, check_test};
 pub use workload::{NetworkMode, Pods, Script, Tool, Workload};
 
 /// Reason why a workload can't have a test with some options. It names options as the command does.

@@ -1,8 +1,6 @@
 //! Meaning and limits of the options.
 
-use std::sync::LazyLock;
-
-use regex::{Captures, Regex, RegexBuilder};
+use regex::RegexBuilder;
 
 use crate::{
     Refusal, TestOptions, Workload, faults,
@@ -16,6 +14,8 @@ use soak_api::spec::{
 /// Maximum number and length of the exceptions of a monitor.
 const MAX_IGNORED: usize = 16;
 const MAX_IGNORED_BYTES: usize = 160;
+/// Times for a recovery. The load must be healthy for 5 seconds of them, and a step has 30 minutes.
+const RECOVERY_SECONDS: std::ops::RangeInclusive<u64> = 10..=1_200;
 /// Maximum size of a compiled pattern.
 const MAX_PATTERN_BYTES: usize = 1 << 20;
 
@@ -36,6 +36,18 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
     }
     if !options.accept.is_empty() && options.new_image.is_none() {
         return Err(Refusal("--accept: requires --new-image".into()));
+    }
+    let is_percentage = |text: &String| {
+        text.strip_suffix('%').and_then(|number| number.parse().ok()).is_some_and(|it: f64| (0.0..100.0).contains(&it))
+    };
+    if !options.max_failure_rate.as_ref().is_none_or(is_percentage) {
+        return Err(Refusal("--max-failure-rate: must be a percentage below 100%, such as 0.1%".into()));
+    }
+    if options.max_latency.is_some_and(|limit| limit.as_std().is_zero()) {
+        return Err(Refusal("--max-latency: must be positive, such as 500ms".into()));
+    }
+    if options.recovery_timeout.is_some_and(|time| !RECOVERY_SECONDS.contains(&time.as_std().as_secs())) {
+        return Err(Refusal("--recovery-timeout: must be from 10s to 20m".into()));
     }
     if !options.faults.is_empty() {
         faults::select(&options.faults).map_err(Refusal)?;
@@ -91,43 +103,6 @@ pub fn check_pattern(text: &str) -> Result<String, String> {
     }
 }
 
-/// Replaces the options in a message with the fields of `spec.test` that stand for them.
-pub fn name_fields(message: &str) -> String {
-    const FIELDS: [(&str, &str); 24] = [
-        ("accept", "accept"),
-        ("base-path", "basePath"),
-        ("container", "container"),
-        ("duration", "duration"),
-        ("exclude", "exclude"),
-        ("fail-fast", "failFast"),
-        ("faults", "faults"),
-        ("header-from", "headersFrom"),
-        ("ignore", "ignore"),
-        ("ignore-log", "ignoreLog"),
-        ("image", "image"),
-        ("include", "include"),
-        ("k6", "k6"),
-        ("locust", "locust"),
-        ("methods", "methods"),
-        ("new-image", "newImage"),
-        ("openapi", "openapi"),
-        ("parameter", "parameters"),
-        ("path", "paths"),
-        ("port", "port"),
-        ("rate", "rate"),
-        ("strict", "strict"),
-        ("token-from", "tokenFrom"),
-        ("worker-label", "workerLabels"),
-    ];
-    static OPTION: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\B--([a-z0-9-]+)").expect("the pattern is constant"));
-    let rename = |found: &Captures<'_>| match FIELDS.iter().find(|(option, _)| *option == &found[1]) {
-        Some((_, field)) => format!("spec.test.{field}"),
-        None => found[0].to_owned(),
-    };
-    OPTION.replace_all(message, rename).into_owned()
-}
-
 /// Questions about the options.
 pub(crate) trait OptionsExt {
     /// Returns whether the user has named the requests.
@@ -137,6 +112,8 @@ pub(crate) trait OptionsExt {
     /// Returns whether a path has a placeholder with a name.
     fn is_in_path(&self, name: &str) -> bool;
     fn methods(&self) -> &[Method];
+    /// Returns whether the findings about a resource are allowed.
+    fn ignores(&self, resource: &str) -> bool;
     /// Returns the names of the headers whose values come from Secrets.
     fn secret_headers(&self) -> Vec<&str>;
 }
@@ -162,6 +139,10 @@ impl OptionsExt for TestOptions {
 
     fn methods(&self) -> &[Method] {
         if self.methods.is_empty() { &[Method::Get, Method::Head] } else { &self.methods }
+    }
+
+    fn ignores(&self, resource: &str) -> bool {
+        self.ignore.iter().any(|name| name == resource)
     }
 
     fn secret_headers(&self) -> Vec<&str> {

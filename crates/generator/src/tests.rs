@@ -382,12 +382,16 @@ fn each_weakness_names_its_step() {
         ("readiness", "restart"),
         ("preStop", "restart"),
         ("strategy", "restart"),
-        ("memory limit", "serve"),
+        ("memory limit", "steady load"),
         ("disruption budget", "kill"),
     ];
     assert_eq!(weaknesses.len(), expected.len(), "{hints}");
     for (line, (weakness, step)) in weaknesses.into_iter().zip(expected) {
-        assert!(line.contains(weakness) && line.contains(&format!("The step {step} ")), "{line}");
+        assert!(
+            line.contains(weakness)
+                && line.contains(&format!(" {step} shows")) | line.contains(&format!(" {step} measures")),
+            "{line}"
+        );
     }
     assert!(run["spec"]["loads"][0]["http"]["requests"][0]["expectedStatus"].as_array().unwrap().contains(&json!(404)));
 }

@@ -1,26 +1,26 @@
-//! Weaknesses that the manifest of a workload shows, each with the step that will prove it.
+//! Weaknesses that the manifest of a workload shows, each with the part of a test that will prove it.
 
 use crate::{Design, WorkloadKind, ports::has_clients, workload::Strategy};
 
-/// Returns one or two sentences for each weakness. Without a load, no step can show that requests fail.
+/// Returns one or two sentences for each weakness. Without a load, no fault can show that requests fail.
 pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
     let (workload, has_load) = (design.workload, design.has_load());
     let (containers, replicas) = (workload.containers(), workload.replicas());
     // The nodes determine the pods of a DaemonSet, and drains leave them alone.
     let (serves, is_scaled) = (has_load || has_clients(workload), workload.kind != WorkloadKind::DaemonSet);
-    let (restart, serve) = match &design.release {
-        Some(_) => ("new-pods", "new"),
-        None if workload.can_restart() => ("restart", "serve"),
-        None => ("kill", "serve"),
+    let restart = match &design.release {
+        Some(_) => "rollout",
+        None if workload.can_restart() => "fault restart",
+        None => "fault kill",
     };
     let with_kill = |proof: &str| {
         if design.faults.kill.is_some() { proof.to_owned() } else { "The fault kill would test that.".to_owned() }
     };
     let fails = |step: &str| {
         if has_load {
-            format!("The step {step} shows how many requests fail.")
+            format!("The {step} shows how many requests fail.")
         } else {
-            format!("The step {step} shows it once you add a load.")
+            format!("The {step} shows it once you add a load.")
         }
     };
     let effect = if workload.pods.strategy == Strategy::Partitioned {
@@ -35,7 +35,7 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
     add(
         is_scaled && replicas == 1,
         "There is only one replica, so each deleted pod is an outage",
-        &with_kill("The step kill measures how long it lasts."),
+        &with_kill("The fault kill measures how long it lasts."),
     );
     add(
         serves && containers.iter().all(|it| it.readiness_probe.is_none()),
@@ -61,24 +61,24 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
     add(
         !workload.can_restart(),
         &format!("A change of the template {effect}, so the soak has no rolling restart"),
-        &with_kill("The step kill replaces single pods."),
+        &with_kill("The fault kill replaces single pods."),
     );
     add(
         workload.memory_limit().is_none(),
         "There is no memory limit, so a leak can exhaust the node",
-        &format!("The step {serve} shows whether the memory grows."),
+        "The steady load shows whether the memory grows.",
     );
     match workload.budget() {
         _ if !is_scaled => {}
         None => add(
             replicas > 1,
             "There is no disruption budget, so drains can stop all pods together",
-            &with_kill("The step kill shows what the loss of one costs."),
+            &with_kill("The fault kill shows what the loss of one costs."),
         ),
         Some((name, 0)) => add(
             true,
             &format!("The disruption budget {name} blocks each drain"),
-            &with_kill("The step kill shows whether a pod can be spared."),
+            &with_kill("The fault kill shows whether a pod can be spared."),
         ),
         Some((name, allowed)) => {
             add(

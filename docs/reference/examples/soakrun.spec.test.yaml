@@ -27,6 +27,10 @@ test:
   workerLabels: [{name: cost-center, value: shop}]
 
   # The verdict
+  maxFailureRate: 0.1%
+  maxLatency: 500ms
+  recoveryTimeout: 3m
+  noSignals: true
   ignore: [heap]
   ignoreLog: ["^Traceback"]
   failFast: true

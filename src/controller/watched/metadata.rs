@@ -1,10 +1,16 @@
 //! The part of an object's metadata that the operator reads.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 use kube::{Resource, api::ObjectMeta};
 use serde::{Deserialize, Deserializer};
 
-use soak_api::{SoakRun, SoakSchedule, SoakSearch, names::FINALIZER};
+use soak_api::{
+    SoakRun, SoakSchedule, SoakSearch,
+    names::{FINALIZER, label},
+    status::test_plan::MAX_ANNOTATION,
+};
 
 /// Metadata that the operator reads. Managed fields alone can be longer than the rest of the object.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -36,12 +42,26 @@ impl ReadMetadata {
 pub(super) struct ReadAnnotations {
     #[serde(rename = "soak.dev/scheduled-at")]
     pub(super) scheduled_at: Option<String>,
+    #[serde(rename = "soak.dev/test-command")]
+    test_command: Option<String>,
+    #[serde(rename = "soak.dev/test-plan")]
+    test_plan: Option<String>,
+}
+
+impl ReadAnnotations {
+    /// Returns those with which `kubectl soak test` describes its run, unless they are too long.
+    fn of_test(self) -> Option<BTreeMap<String, String>> {
+        let all = [(label::TEST_COMMAND, self.test_command), (label::TEST_PLAN, self.test_plan)];
+        let present = all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
+        let kept: BTreeMap<_, _> = present.filter(|(_, text)| text.len() <= MAX_ANNOTATION).collect();
+        (!kept.is_empty()).then_some(kept)
+    }
 }
 
 /// Response to a write. Only the metadata is parsed.
 #[derive(Debug, Deserialize)]
 pub struct WrittenMetadata {
-    /// Metadata without managed fields, labels and annotations.
+    /// Metadata without managed fields, labels and most annotations.
     #[serde(deserialize_with = "metadata")]
     pub metadata: ObjectMeta,
 }
@@ -62,6 +82,7 @@ impl From<ReadMetadata> for ObjectMeta {
             creation_timestamp: read.creation_timestamp,
             deletion_timestamp: read.deletion_timestamp,
             finalizers: read.finalizers.map(shorten_finalizers),
+            annotations: read.annotations.of_test(),
             ..Self::default()
         }
     }

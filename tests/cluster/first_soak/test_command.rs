@@ -87,7 +87,7 @@ async fn test_needs_consent_label_and_operator_and_then_succeeds_alone() {
     let first = test("first", &["--yes"]);
     let name = wait_for_step(&namespace, "serve").await;
     test("second", &["--yes"]).expect(1, &format!("the soak {name} of Deployment shop is still active")).await;
-    let verdict = first.expect(0, "  ok      kill").await;
+    let verdict = first.expect(0, "  ok       kill").await;
     assert!(verdict.starts_with("Succeeded: "), "{verdict}");
     assert!(directory(&namespace).join("first/report.html").exists());
     assert_eq!((runs(&namespace).await.len(), count_roles(&namespace).await), (1, 0));
@@ -108,8 +108,10 @@ async fn interrupt_aborts_and_next_test_fails_at_its_first_finding() {
     let panics = "trap exit TERM; while true; do echo 'panic: no more money'; sleep 1; done";
     namespace.apply(workload("Deployment", "shop", panics)).await;
     let failing = Test::start(&namespace, "failing", &["deploy/shop", "-y", "--fail-fast", "--timeout=3m"]);
-    let verdict = failing.expect(3, "--ignore-log").await;
-    assert!(verdict.starts_with("Failed: ") && verdict.contains("no more money"), "{verdict}");
+    let verdict = failing.expect(3, "no more money").await;
+    assert!(verdict.starts_with("Failed: 1 error in "), "{verdict}");
+    let output = fs::read_to_string(directory(&namespace).join("failing.log")).unwrap();
+    assert!(output.matches("no more money").count() == 1 && output.contains("Allow: --ignore-log"), "{output}");
     assert_eq!((runs(&namespace).await.len(), count_roles(&namespace).await), (2, 0));
     namespace.delete().await;
 }

@@ -73,7 +73,7 @@ async fn hanging_pod_is_replaced_and_residue_of_later_fault_is_found() {
     let output = plugin(&namespace, &["report", "both", "--output", &directory.to_string_lossy()]);
     let sentence = String::from_utf8_lossy(&output.stderr);
     assert!(
-        sentence.contains("Load shop doesn't recover from a burst of requests") && sentence.contains("more finding"),
+        sentence.contains("The service didn't recover from a burst of requests") && sentence.contains("more finding"),
         "{sentence}"
     );
     let page = std::fs::read_to_string(directory.join("report.html")).unwrap();

@@ -55,6 +55,10 @@ async fn service_that_stays_down_after_fault_fails_run() {
     let fault = json!({"target": {"name": "web"}, "podKill": {}, "recovery": {"load": "web", "timeout": "3s"}});
     web.namespace.create_run("down", run("http://web/", &fault)).await;
     let (run, _) = web.finished("down", RunPhase::Failed).await;
-    assert!(message(&run).contains("load web doesn't recover from the fault trouble: after 3 s,"), "{}", message(&run));
+    assert!(
+        message(&run).contains("the service didn't recover from the fault trouble: after 3 s,"),
+        "{}",
+        message(&run)
+    );
     web.namespace.delete().await;
 }

@@ -135,13 +135,19 @@ impl SystemPods {
         let mut pages = Pages::new(&api, ListParams::default().fields("involvedObject.kind=Pod"), MAX_LISTED.1);
         let mut events = Vec::new();
         while let Some(page) = pages.next().await? {
-            let page = page.iter().filter_map(describe_event);
+            let page = page.iter().filter(|event| !is_of_own_container(event)).filter_map(describe_event);
             events.extend(page.filter(|event| event.at >= since.trunc_subsecs(0) && is_selected(&event.pod)));
             events.sort_by_key(|event| Reverse((event.is_warning, event.at)));
             events.truncate(MAX_EVENTS);
         }
         Ok(events)
     }
+}
+
+/// Returns whether an event is about an inspector or the container of a fault, and not about the system.
+fn is_of_own_container(event: &DynamicObject) -> bool {
+    let path = event.data["involvedObject"]["fieldPath"].as_str();
+    path.is_some_and(|path| path.starts_with("spec.ephemeralContainers{soak-"))
 }
 
 fn is_of_system(pod: &DynamicObject) -> bool {

@@ -254,7 +254,7 @@ pub struct Gap {
 }
 
 /// Kind of the reason why samples are missing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum GapCause {
     /// The spec has turned forced collections off.
     Unwanted,
@@ -373,6 +373,57 @@ pub struct LeakEvidence {
     /// Clauses about resources and pods that a successful check hasn't judged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
+    /// Resources that a successful check couldn't measure.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unmeasured: Vec<Unmeasured>,
+    /// Change to the run that lets it decide. Only set if the check is inconclusive.
+    pub next_step: Option<NextStep>,
+}
+
+/// Resource without samples.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Unmeasured {
+    /// Name of the resource, such as `heap`.
+    pub resource: Resource,
+    /// Runtime of the program.
+    pub runtime: Runtime,
+    /// Kind of the reason.
+    pub cause: GapCause,
+    /// Reason that the inspector has given.
+    pub reason: String,
+}
+
+impl Unmeasured {
+    /// Says which samples are missing, and why.
+    pub fn describe(&self) -> String {
+        format!("samples of {} are missing: {}", self.resource.noun(), self.reason)
+    }
+}
+
+/// Change to a run that lets it decide about a leak.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all_fields = "camelCase")]
+pub enum NextStep {
+    /// The run must be longer.
+    RunLonger {
+        /// Duration that it needs.
+        hours: f64,
+    },
+    /// A pod must run for longer between two restarts.
+    LiveLonger {
+        /// Time for which it ran.
+        inspected_hours: f64,
+        /// Time that it needs.
+        hours: f64,
+    },
+    /// The resource has reached its limit, so a higher one must show whether the growth ends.
+    RaiseLimit,
+    /// The growth can be garbage, so only the heap can decide.
+    MeasureHeap,
+    /// The resource can't be measured.
+    Ignore,
+    /// No fault was measured often enough.
+    RepeatFaults,
 }
 
 /// Slowest growth that a run could have found.

@@ -116,7 +116,7 @@ pub struct Finding {
     pub details: Vec<String>,
     /// Change to the system or the run that removes it.
     pub fix: String,
-    /// Way to leave this test out.
+    /// Way to allow it.
     pub skip: Option<String>,
     /// Step, phase, alert, check or load that shows it.
     pub source: Cause,

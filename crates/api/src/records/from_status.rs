@@ -275,6 +275,7 @@ impl SummaryRecord {
             role_swaps: status.role_swaps,
             checks: status.check_results().to_vec(),
             not_tested: status.omissions(),
+            test: status.test_plan.clone(),
             metrics: status.metrics.iter().filter_map(metric_summary).chain(latencies).collect(),
             findings: status.findings.clone(),
             incidents: status.incidents.as_deref().cloned(),

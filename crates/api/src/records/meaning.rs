@@ -3,7 +3,7 @@
 use super::LoadRecord;
 use crate::{
     MetricName, RunState,
-    checkpoint::{CheckResult, IdleCpu, IdleState, RunPhase},
+    checkpoint::{CheckResult, IdleCpu, IdleState},
     spec::{criteria::Statistic, monitor::MonitorKind},
 };
 
@@ -22,17 +22,6 @@ pub fn only_watches(steps: &[&str], monitors: &[MonitorKind]) -> bool {
 }
 
 impl RunState {
-    /// Returns [`find_untested`] for a run that has succeeded with at least one cycle.
-    pub fn untested(&self) -> Vec<String> {
-        if self.phase != RunPhase::Succeeded || self.cycles.completed == 0 {
-            return Vec::new();
-        }
-        let loads: Vec<LoadRecord> = self.loads.iter().map(LoadRecord::for_summary).collect();
-        let has_fault = !self.history.faults.is_empty() || self.tested_faults.values().any(|cycles| *cycles > 0);
-        let missing = find_untested(&loads.iter().collect::<Vec<_>>(), has_fault, self.check_results());
-        [missing, self.omissions()].concat()
-    }
-
     /// Returns the parts of a soak that the spec leaves out, and those that the run couldn't judge, each with its reason.
     pub fn omissions(&self) -> Vec<String> {
         self.untested_spins().chain(self.named_omissions().cloned()).collect()
@@ -66,9 +55,4 @@ pub fn find_untested(loads: &[&LoadRecord], has_fault: bool, checks: &[CheckResu
     let silent = silent.map(|load| format!("the load {} only connects, and expects no reply", load.name));
     let missing = missing.into_iter().filter(|(is_missing, _)| *is_missing).map(|(_, part)| part.to_owned());
     missing.chain(unjudged).chain(silent).collect()
-}
-
-/// Returns the line `Not tested: ...`, or `None` if nothing is missing.
-pub fn describe_untested(parts: &[String]) -> Option<String> {
-    (!parts.is_empty()).then(|| format!("Not tested: {}", parts.join(", ")))
 }

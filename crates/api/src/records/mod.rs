@@ -22,7 +22,7 @@ pub mod samples;
 pub use blame::{Blame, BlameReader};
 pub use history::{CycleHistory, FaultCounts, Period};
 pub use index::{Index, IndexSchema, IndexedFile};
-pub use meaning::{NO_WORK, WORKING_SET, describe_untested, find_untested, only_watches};
+pub use meaning::{NO_WORK, WORKING_SET, find_untested, only_watches};
 pub use measurements::MetricValues;
 pub use parts::*;
 pub use record::{

@@ -151,6 +151,9 @@ pub struct SummaryRecord {
     /// Parts of a soak that the spec leaves out, as `spec.criteria.notTested` names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_tested: Vec<String>,
+    /// Plan of the run, if it is a test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<Box<crate::status::test_plan::TestPlan>>,
     /// Findings and gaps, the most important one first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,

@@ -1,6 +1,6 @@
 //! `spec.test`: a run that the operator plans for a workload. `kubectl soak test` and `init` have the same options.
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeMap, fmt, str::FromStr, sync::LazyLock};
 
 use clap::builder::NonEmptyStringValueParser;
 use kube::KubeSchema;
@@ -100,6 +100,7 @@ pub struct TestOptions {
     #[schemars(length(max = 255))]
     pub new_image: Option<String>,
     /// Intended changes of the release: an operation such as "GET /cart", a field such as price, or both, as in "GET /items: [].price".
+    /// With cpu or memory, the release may need more of that.
     #[arg(long, value_name = "CHANGE", requires = "new_image", value_parser = NonEmptyStringValueParser::new())]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 1024)))]
@@ -161,7 +162,22 @@ pub struct TestOptions {
     #[arg(long, requires = "script")]
     #[schemars(length(max = 255))]
     pub image: Option<String>,
+    /// Share of the requests that may fail outside of faults, such as 0.1%. Defaults to 0%.
+    #[arg(long, value_name = "PERCENT")]
+    #[schemars(length(max = 16))]
+    pub max_failure_rate: Option<String>,
+    /// Limit for the 99th percentile of the latency in each minute. Defaults to the timeout of the port's probe, and to none for a script.
+    #[arg(long, value_name = "DURATION")]
+    pub max_latency: Option<Duration>,
+    /// Time within which the service must recover from a fault of clients or of the network. Defaults to 90s.
+    #[arg(long, value_name = "DURATION")]
+    pub recovery_timeout: Option<Duration>,
+    /// Whether the inspector sends no signal to a JVM or Node.js, whose heap it then can't measure.
+    #[arg(long, help = "Send no signal to a JVM or Node.js, whose heap then can't be measured")]
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub no_signals: bool,
     /// Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies.
+    /// With cpu, a container may stay busy without requests.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
@@ -312,6 +328,32 @@ pub fn parse_key(text: &str) -> Result<KeyRef, &'static str> {
         Some((name, key)) if is_name(name) && is_name(key) => Ok(KeyRef { name: name.into(), key: key.into() }),
         _ => Err("must be the name of a Secret and one of its keys, such as shop-login/token"),
     }
+}
+
+/// Replaces the options in a message with the fields of `spec.test` that stand for them.
+pub fn name_fields(message: &str) -> String {
+    static FIELDS: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
+        let command = <TestOptions as clap::Args>::augment_args(clap::Command::new("test"));
+        let options = command.get_arguments().filter_map(|it| Some((it.get_long()?, it.get_id().as_str())));
+        let sources = ["openapi", "k6", "locust"].map(|name| (name, name));
+        options.chain(sources).map(|(option, field)| (option.to_owned(), camel_case(field))).collect()
+    });
+    let mut parts = message.split("--");
+    let mut renamed = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '-').unwrap_or(part.len());
+        match FIELDS.get(&part[..end]).filter(|_| !renamed.ends_with(char::is_alphanumeric)) {
+            Some(field) => renamed.extend(["spec.test.", field, &part[end..]]),
+            None => renamed.extend(["--", part]),
+        }
+    }
+    renamed
+}
+
+fn camel_case(name: &str) -> String {
+    let mut words = name.split('_');
+    let first = words.next().unwrap_or_default().to_owned();
+    words.fold(first, |start, word| start + &word[..1].to_uppercase() + &word[1..])
 }
 
 fn port_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

@@ -133,7 +133,7 @@ struct FindingStatus {
     first_at: Option<DateTime<Utc>>,
     /// Change that removes it.
     fix: String,
-    /// Way to leave this test out.
+    /// Way to allow it.
     skip: Option<String>,
 }
 

@@ -1,9 +1,16 @@
 //! What the operator has planned for `spec.test`.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Duration, spec::test::WorkloadRef};
+use crate::{Duration, names::label, spec::test::WorkloadRef, text};
+
+/// Maximum size of an annotation with a plan or a command, in bytes.
+pub const MAX_ANNOTATION: usize = 16 << 10;
+/// Maximum size of the command in a plan, in bytes.
+const MAX_COMMAND: usize = 2 << 10;
 
 /// Plan of a test. Until the operator has planned it, only the workload is set.
 #[serde_with::skip_serializing_none]
@@ -29,7 +36,12 @@ pub struct TestPlan {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
     /// Time that the test takes for a healthy service.
+    #[schemars(with = "Option<String>")]
     pub duration: Option<Duration>,
+    /// Number of times that the faults of clients and of the network occur.
+    pub rounds: Option<u32>,
+    /// Longer test, which would find slower leaks.
+    pub longer: Option<LongerTest>,
     /// All that the test does to the workload, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<String>,
@@ -43,6 +55,28 @@ pub struct TestPlan {
     pub required_label: Option<String>,
     /// Digest of the requests and the faults, for `spec.test.agreedPlan`.
     pub digest: Option<String>,
+    /// Call of `kubectl soak test` that has started the test.
+    pub command: Option<String>,
+}
+
+/// Gain of a longer test.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct LongerTest {
+    /// Duration of that test.
+    #[schemars(with = "String")]
+    pub duration: Duration,
+    /// Factor by which it leaves the pods alone for longer.
+    pub factor: f64,
+}
+
+impl TestPlan {
+    /// Returns the plan of a run: that of the operator, or else the one that the plugin has put into an annotation.
+    pub fn of_run(planned: Option<Box<Self>>, annotations: &BTreeMap<String, String>) -> Option<Box<Self>> {
+        let read = |name: &str| annotations.get(name).filter(|text| text.len() <= MAX_ANNOTATION);
+        let mut plan: Box<Self> = planned.or_else(|| serde_json::from_str(read(label::TEST_PLAN)?).ok())?;
+        plan.command = read(label::TEST_COMMAND).map(|command| text::cut(command, MAX_COMMAND));
+        Some(plan)
+    }
 }
 
 /// Part of a test that is left out.

@@ -48,6 +48,7 @@ use soak_api::{
     checkpoint::{MutexStatus, RunPhase, SectionKind},
     names::{self, condition_type, event},
     spec::{soakrun::SuspendedTimePolicy, step::DeleteAfter},
+    status::test_plan::TestPlan,
 };
 use soak_plan::{Effect, ObjectEvent, ObjectEventType, Plan, PlanError, Validation};
 
@@ -67,10 +68,10 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if !prepare_attempt(&plan.digest, status, context) {
         return;
     }
-    if let Some(test_plan) = context.observations.test_plan.as_ref().filter(|_| !had_spec) {
-        status.test_plan = Some(test_plan.clone());
-    }
     if status.attempt != attempt || !had_spec {
+        let annotations = context.run.metadata.annotations.clone().unwrap_or_default();
+        let planned = context.observations.test_plan.clone().or(status.test_plan.take());
+        status.test_plan = TestPlan::of_run(planned, &annotations);
         status.roles.clone_from(&plan.clusters.roles);
     }
     if status.attempt != attempt && attempt > 0 {

@@ -218,7 +218,8 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
             _ => Severity::Warning,
         };
         let note = if status.lacks_verdict() { " (no verdict)" } else { "" };
-        let untested = soak_api::records::describe_untested(&status.untested()).map(|line| format!(". {line}"));
+        let summary = soak_api::records::SummaryRecord::from_status(soak_api::records::RunRef::default(), status);
+        let untested = soak_findings::find_missing_parts(&summary, &[]).map(|gap| format!("; {}", gap.message));
         let message =
             format!("Run finished as {}{note}: {message}{}", status.phase.as_str(), untested.unwrap_or_default());
         let record = failed_section(&reason, status);

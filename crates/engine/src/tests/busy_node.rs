@@ -260,3 +260,19 @@ fn stop_on_finding_fails_run_in_middle_of_cycle_and_spares_healthy_one() {
     let healthy = Shop::with(fields, 0..0, CALM).run_until(|status| status.phase.is_final());
     assert_eq!(healthy.cycles.succeeded, 1);
 }
+
+#[test]
+fn slow_test_proves_nothing_only_if_other_programs_fill_its_node() {
+    let phase = |cpu| {
+        let mut shop = Shop::slow(&[serve()], 30..110, cpu);
+        let plan = json!({"workloadRef": {"kind": "Deployment", "name": "shop"}}).to_string();
+        shop.world.run.metadata.annotations = Some([(soak_api::names::label::TEST_PLAN.into(), plan)].into());
+        shop.run_until(|status| status.phase.is_final()).phase
+    };
+    // A pod that waits for a starved dependency looks like one that hangs.
+    let [(_, waits), others @ ..] = GUILTY;
+    assert_eq!(phase(waits), RunPhase::Inconclusive);
+    for (name, cpu) in others {
+        assert_eq!(phase(cpu), RunPhase::Failed, "{name}");
+    }
+}

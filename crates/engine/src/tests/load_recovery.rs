@@ -90,7 +90,7 @@ fn load_or_pod_that_does_not_recover_fails_run() {
         world.advance_seconds(15);
         revert(&mut world, unready);
         let status = world.run_for(HOUR);
-        let expected = format!("load shop doesn't recover from a stall of db:5432: {expected}");
+        let expected = format!("the service didn't recover from a stall of db:5432: {expected}");
         assert!(status.phase == RunPhase::Failed && status.message.contains(&expected), "{}", status.message);
     }
 }

@@ -230,7 +230,7 @@ fn sockets_that_timeout_releases_after_last_cycle_succeed() {
         "{}",
         status.message
     );
-    assert_eq!(status.untested(), ["a lost node"]);
+    assert_eq!(status.omissions(), ["a lost node"]);
 }
 
 #[test]
@@ -239,7 +239,7 @@ fn run_replaces_hanging_pods_and_still_finds_residue() {
     let status = shop.run(|_| ());
     assert_eq!(shop.faults(), "stall stall/replace abort abort abort");
     assert_eq!((status.phase, status.cycles.failed, status.cycles.succeeded), (RunPhase::Failed, 1, 2));
-    for finding in ["load shop doesn't recover from a stall of db:5432", "clients that abort leave 300 sockets"] {
+    for finding in ["the service didn't recover from a stall of db:5432", "clients that abort leave 300 sockets"] {
         assert!(status.message.contains(finding), "{}", status.message);
     }
     assert!(!status.message.contains("no cycle has tested"), "{}", status.message);

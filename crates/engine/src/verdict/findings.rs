@@ -114,6 +114,7 @@ fn summarize(plan: &Plan, status: &RunState, verdict: Verdict, context: &Context
         incidents: Some(status.incidents.as_deref().cloned().unwrap_or_default()),
         recent_cycles: status.recent_cycles.clone(),
         history: status.history.clone(),
+        test: status.test_plan.clone(),
         monitors: monitors.collect(),
         loads: status.loads.iter().map(|load| LoadRecord::new(load, &load.totals)).collect(),
         ..SummaryRecord::default()

@@ -4,19 +4,18 @@
 
 pub(crate) mod checks;
 pub(crate) mod findings;
-mod message;
 mod spec_gaps;
 
-use crate::{Context, faults, monitor};
-use message::Message;
+use crate::{Context, faults, loads, monitor};
 use soak_analysis::{Interval, Sketch, Verdict};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Cause, CheckResult, Outcome, RunPhase},
-    findings::Finding,
+    findings::{Finding, FindingKind},
     records::SuccessRate,
     spec::criteria::EarlyStop,
 };
+use soak_findings::verdict::StatusMessage;
 use soak_plan::Plan;
 
 /// Confidence of the interval in the status if `spec.criteria.confidence` is unset.
@@ -102,8 +101,11 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState, context: &Context<'_>) ->
         (None, Some(gap)) => (Reason::Inconclusive, Cause::Other, Some(gap)),
         (None, None) => (Reason::CriteriaMet, Cause::Other, None),
     };
-    let message =
-        Message { plan, status, lead, all: &all, cycles, have_cycles_failed: of_cycles == Reason::CriteriaNotMet };
+    let is_last_failure = |it: &Finding| it.kind == FindingKind::NoRecovery && it.source == last_cause(status);
+    let names_last_failure = of_cycles == Reason::CriteriaNotMet && !lead.is_some_and(is_last_failure);
+    let cycles = if names_last_failure { cycles + &describe_last_failure(status) } else { cycles };
+    let notes = loads::notes(plan, status).into_iter().map(|note| note.message).collect();
+    let message = StatusMessage { status, lead, all: &all, cycles, notes };
     Conclusion { reason, message: message.describe(), cause, from_spec }
 }
 

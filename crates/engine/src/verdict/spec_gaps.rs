@@ -23,7 +23,7 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
     }
     all.extend(busy_node::find_gap_outside_of_cycles(status));
     if let Some(message) = signals::describe_worst(status) {
-        let fix = "set podLeaks.forceCollections to false, or start Node.js with --inspect";
+        let fix = "set forceCollections: false, or start Node.js with --inspect";
         all.push(Finding { source: Cause::Signal, ..new(FindingKind::Incomplete, "signal", message, fix) });
     }
     if let Some(gap) = monitor::longest_gap(plan, status) {
@@ -73,7 +73,11 @@ fn find_fault_gaps(plan: &Plan, status: &RunState) -> Vec<Finding> {
             format!("in {missed} of {} cycles, a fault overlapped no step (NoOverlap)", status.cycles.completed);
         all.push(new(kind(false), "overlap", message, "lengthen the fault, or start it earlier"));
     }
-    let untested = faults::find_untested(plan, status);
+    // The gap of a fault that has done less than planned says why.
+    let results = status.incidents.iter().flat_map(|incidents| &incidents.faults);
+    let explained: Vec<String> = results.filter(|it| it.shortfalls > 0).map(|it| it.fault.path()).collect();
+    let mut untested = faults::find_untested(plan, status);
+    untested.retain(|fault| fault.is_required || !explained.contains(&fault.name));
     if let Some(first) = untested.first() {
         let names = untested.iter().take(MAX_NAMED).map(|fault| fault.name.as_str()).collect::<Vec<_>>().join(", ");
         let message = format!("no cycle has tested these faults: {names}");

@@ -39,7 +39,7 @@ fn describe_leak(run: &Run<'_>, check: &CheckResult) -> Option<Found> {
         message: status.message.clone(),
         first_at: find_onset(run, check),
         fix: advice.fix,
-        skip: advice.skip,
+        skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: status.name.clone() },
         ..Finding::default()
     };
@@ -64,7 +64,7 @@ fn describe_residue(
         first_at: earlier.max(Some(residue.since)),
         details: Vec::new(),
         fix: advice.fix,
-        skip: advice.skip,
+        skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: check.status.name.clone() },
     };
     // The rate of a leak covers the calm times too.

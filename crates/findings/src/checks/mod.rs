@@ -77,8 +77,9 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
         FindingKind::LogMatch if !evidence.is_partial() => describe_line(run, evidence),
         _ => None,
     };
+    let described = described.or_else(|| describe_for_test(run, evidence));
     let first_at = evidence.periods.iter().map(|period| period.from).min();
-    let advice = advice::for_check(kind, check);
+    let advice = advice::for_check(kind, check, run.reader);
     let finding = Finding {
         id: words::id(kind, &status.name),
         kind,
@@ -87,11 +88,30 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
         first_at,
         details: circumstances::find_for_check(run, evidence),
         fix: advice.fix,
-        skip: advice.skip,
+        skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: status.name.clone() },
     };
     let is_of_requests = evidence.metric_name().figure().is_some() && kind != FindingKind::Regression;
     Found { finding, rank, role: if is_of_requests { Role::BadRequests(evidence.periods.clone()) } else { Role::None } }
+}
+
+/// Describes a check of a test that is over its limit, without the names of metrics and phases.
+pub(crate) fn describe_for_test(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
+    let exceeded = exceeded(evidence).filter(|_| run.is_test())?;
+    let [value, max] = [exceeded.0, exceeded.1].map(|it| format::value(it, &evidence.unit));
+    Some(match (evidence.statistic?, evidence.metric_name().figure()) {
+        (Statistic::Change, Some(_)) => format!("the median latency is {value} above its baseline (limit {max})"),
+        (Statistic::Change, None) => format!("the memory is {value} above its baseline (limit {max})"),
+        (Statistic::FailureRate, Some(_)) => format!("{value} of the requests failed (limit {max})"),
+        (Statistic::FailureRate, None) => {
+            let line = describe_line(run, evidence).map(|line| format!(": {line}")).unwrap_or_default();
+            format!("the log had errors in {value} of the seconds (limit {max}){line}")
+        }
+        (percentile, Some(RequestFigure::Latency)) => {
+            format!("the {percentile:?} latency was {value} in the slowest minute (limit {max})")
+        }
+        _ => return None,
+    })
 }
 
 /// Returns the message of a check that has no sentence for its kind.

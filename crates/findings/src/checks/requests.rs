@@ -40,9 +40,10 @@ pub(super) fn describe(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
         |figures: Figures| format!("{} of {} failed", count(figures.failures), counted(figures.requests, "request"));
     if evidence.is_partial() {
         let FailedRequests { by_cause, by_phase } = &evidence.failed_requests;
-        let times = describe_worst_times(by_phase.clone().into_iter().collect(), estimate.failures);
+        let times = describe_worst_times(name_phases(run, by_phase), estimate.failures);
+        let during = if run.is_test() { String::new() } else { format!(" {}", evidence.during) };
         let error = describe_most_frequent_error(by_cause, estimate.failures, load);
-        return Some(format!("{} {} ({share}, limit {max}){times}{error}", describe(estimate), evidence.during));
+        return Some(format!("{}{during} ({share}, limit {max}){times}{error}", describe(estimate)));
     }
     let Some(load) = load else { return Some(format!("{} ({share}, limit {max})", describe(estimate))) };
     let error = describe_most_frequent_error(&load.total.causes, load.total.figures.failures, Some(load));
@@ -62,9 +63,18 @@ fn describe_times(run: &Run<'_>, load: &LoadRecord) -> String {
         .filter_map(|it| Some((format!("the fault {}", it.fault.step), *it.failed_requests.get(&load.name)?)))
         .collect();
     if times.iter().fold(0_u64, |sum, (_, count)| sum.saturating_add(*count)) <= failures / 2 {
-        times = load.failures_by_phase.clone().into_iter().collect();
+        times = name_phases(run, &load.failures_by_phase);
     }
     describe_worst_times(times, failures)
+}
+
+fn name_phases(run: &Run<'_>, failures: &BTreeMap<String, u64>) -> Vec<(String, u64)> {
+    let mut by_name = BTreeMap::<String, u64>::new();
+    for (phase, count) in failures {
+        let sum = by_name.entry(run.name_phase(phase).into()).or_default();
+        *sum = sum.saturating_add(*count);
+    }
+    by_name.into_iter().collect()
 }
 
 /// Names the two phases or faults with the most of some failed requests.

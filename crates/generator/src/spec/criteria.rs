@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Builder, fault_phases, phases::REPLACE, release_phases};
-use crate::{Design, Purpose, release::Release};
+use crate::{Design, Purpose, options::OptionsExt, release::Release};
 use soak_api::{
     Duration, format,
     spec::criteria::{self, Check, ComparedWith, Criteria, During, Outside, Percentile, Statistic},
@@ -58,9 +58,10 @@ impl Builder<'_> {
             checks.push(self.check_repeated_errors());
         }
         if let Some(release) = &design.release {
-            checks.extend(self.compare_usage(release));
+            let usage = self.compare_usage(release).into_iter();
+            checks.extend(usage.filter(|check| !design.options.accept.contains(&check.name)));
         }
-        if design.has_growth_check() {
+        if design.has_growth_check() && !design.options.ignores("memory") {
             checks.push(self.check_growth());
         }
         if matches!(design.purpose, Purpose::Test { has_baseline: true, .. }) {
@@ -92,7 +93,7 @@ impl Builder<'_> {
     }
 
     fn check_requests(&mut self) -> Vec<Check> {
-        let Design { workload, traffic, release, rate, .. } = self.design;
+        let Design { workload, options, traffic, release, rate, .. } = self.design;
         let promise = if self.design.outage().or(self.design.rollout_outage()).is_some() {
             "No request may fail while the pods are up."
         } else if release.is_some() {
@@ -102,17 +103,20 @@ impl Builder<'_> {
         };
         self.comment("criteria/checks/errors", promise);
         let mut excused = self.excused_phases();
+        let max_failure_rate = options.max_failure_rate.clone().unwrap_or_else(|| "0%".into());
         let errors = Check {
             outside: outside(&excused),
-            ..check("errors", "loads.users", Statistic::FailureRate, Some("0%".into()))
+            ..check("errors", "loads.users", Statistic::FailureRate, Some(max_failure_rate))
         };
-        let latency = |statistic, seconds, excused: &[&str]| Check {
+        let latency = |statistic, limit: Duration, excused: &[&str]| Check {
             window: Some(Duration::from_secs(60)),
             outside: outside(excused),
-            ..check("latency", LATENCY, statistic, Some(format!("{seconds}s")))
+            ..check("latency", LATENCY, statistic, Some(limit.to_string()))
         };
-        let Some(traffic) = traffic.as_ref().ok().filter(|_| workload.script.is_none()) else {
-            let suggestion = crate::yaml::render(&[latency(Statistic::P99, 1, &excused)]);
+        let traffic = traffic.as_ref().ok().filter(|_| workload.script.is_none());
+        let of_probe = traffic.and_then(|it| it.timeout_seconds.try_into().ok()).map(Duration::from_secs);
+        let Some(limit) = options.max_latency.or(of_probe) else {
+            let suggestion = crate::yaml::render(&[latency(Statistic::P99, Duration::from_secs(1), &excused)]);
             for line in
                 ["To limit the latency in each minute, set your own threshold."].into_iter().chain(suggestion.lines())
             {
@@ -129,7 +133,7 @@ impl Builder<'_> {
             excused.splice(..0, release_phases::WITH_OLD_PODS);
         }
         let statistic = if *rate >= MIN_RATE_FOR_P99 { Statistic::P99 } else { Statistic::P90 };
-        vec![errors, latency(statistic, traffic.timeout_seconds, &excused)]
+        vec![errors, latency(statistic, limit, &excused)]
     }
 
     fn check_repeated_errors(&mut self) -> Check {
@@ -192,7 +196,10 @@ impl Builder<'_> {
             (false, true) => "monitors.pods.memory",
             (false, false) => "monitors.usage.memory",
         };
-        Check { of: Some(Percentile::P50), ..check("baseline", metric, Statistic::Change, Some("20%".into())) }
+        Check {
+            of: self.design.has_load().then_some(Percentile::P50),
+            ..check("baseline", metric, Statistic::Change, Some("20%".into()))
+        }
     }
 
     fn compare_release(&mut self, release: &Release) -> criteria::Release {

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     Design,
     faults::{Action, Fault, Faults},
+    options::OptionsExt,
     timetable::{PAUSE_SECONDS, RECONNECT_SECONDS},
     traffic::Request,
 };
@@ -86,8 +87,9 @@ impl Builder<'_> {
         } else {
             TargetSelector { count: most.try_into().ok(), order: Some(TargetOrder::Oldest), ..self.pods() }
         };
-        let mut template =
-            json!({"target": target, "recovery": Recovery { load: Some(LOAD.into()), ..Recovery::default() }});
+        let timeout = self.design.options.recovery_timeout;
+        let recovery = Recovery { load: Some(LOAD.into()), timeout, ..Recovery::default() };
+        let mut template = json!({"target": target, "recovery": recovery});
         match fault.action {
             Action::Connections(connections) => {
                 let mode = workload.network_mode.to_string();
@@ -139,6 +141,7 @@ impl Builder<'_> {
         );
         let pause = SleepStep { duration: Duration::from_secs(PAUSE_SECONDS), pause_loads: true };
         let pause = steps::step("no-requests", StepBody { sleep: Some(pause.into()), ..StepBody::default() });
-        Some(phase("calm", when, [calm].into_iter().chain(inspects.then_some(pause)).collect()))
+        let finds_spins = inspects && !self.design.options.ignores("cpu");
+        Some(phase("calm", when, [calm].into_iter().chain(finds_spins.then_some(pause)).collect()))
     }
 }

@@ -113,8 +113,9 @@ impl Builder<'_> {
             owner: Some(workload.owner()),
             container: self.container(),
             residues,
-            profile_cpu: release.is_some() && self.design.has_load(),
-            ignore: options.ignore.iter().map(|name| escape(name)).collect(),
+            force_collections: options.no_signals.then_some(false),
+            profile_cpu: release.is_some() && self.design.has_load() && !options.no_signals,
+            ignore: options.ignore.iter().filter(|name| *name != "cpu").map(|name| escape(name)).collect(),
             ..PodLeaksMonitor::default()
         };
         Monitor { interval, pod_leaks: Some(pods), ..named("pods") }

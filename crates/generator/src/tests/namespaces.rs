@@ -83,3 +83,29 @@ fn test_can_have_baseline() {
         Plan::parse(&soak_plan::run::test::merge(&run, planned)).unwrap();
     }
 }
+
+#[test]
+fn options_allow_findings() {
+    let options = TestOptions {
+        max_failure_rate: Some("0.5%".into()),
+        max_latency: "750ms".parse().ok(),
+        recovery_timeout: "3m".parse().ok(),
+        no_signals: true,
+        ignore: list("cpu"),
+        accept: list("memory"),
+        ..release(Some("all"))
+    };
+    let run = generate_for(&test(), &shop(), &options).0;
+    let checks = run["spec"]["criteria"]["checks"].as_array().unwrap().iter();
+    let limits: Value = checks.map(|it| (it["name"].as_str().unwrap(), it["max"].clone())).collect();
+    assert_eq!(limits, json!({"errors": "0.5%", "latency": "750ms", "cpu": null}));
+    let text = run.to_string();
+    assert_eq!(text.matches(r#""load":"users","timeout":"3m""#).count(), 7);
+    assert!(
+        text.contains(r#""forceCollections":false"#) && !text.contains("profileCpu") && !text.contains("pauseLoads")
+    );
+    for wrong in ["1", "100%", "-1%", "NaN%"] {
+        let options = TestOptions { max_failure_rate: Some(wrong.into()), ..items() };
+        assert!(refusal(&shop(), &options).starts_with("--max-failure-rate: "), "{wrong}");
+    }
+}

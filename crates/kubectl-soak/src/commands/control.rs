@@ -13,14 +13,15 @@ use super::{
     get,
     records::{read_report_records, records_from_status},
     results::Source,
+    transcript::{self, Transcript},
     wait,
 };
 use crate::{
     cluster::Cluster,
     error::CliError,
     output::{
-        findings,
-        print::{print, warn},
+        print::{print, warn, warn_styled},
+        progress,
     },
     report::{self, RunRecords},
 };
@@ -63,9 +64,19 @@ pub(super) async fn started(
     }
     print(&format!("soakrun.soak.dev/{run} {result}\n"))?;
     if wait || timeout.is_some() || report.is_some() {
-        return Box::pin(wait_for_verdict(cluster, run, timeout, report)).await;
+        return Box::pin(wait_for_verdict(cluster, run, timeout, report, Style::Wait)).await;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Output of a command that waits for a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Style {
+    /// Scripts read the status lines, the paths of the report, and the cause in the last line.
+    Wait,
+    Test {
+        is_verbose: bool,
+    },
 }
 
 /// Waits for the end of a run, and returns the exit code of its verdict. Writes a report if a directory is given.
@@ -74,8 +85,11 @@ pub(super) async fn wait_for_verdict(
     run: &str,
     timeout: Option<Duration>,
     report: Option<PathBuf>,
+    style: Style,
 ) -> Result<ExitCode, CliError> {
-    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std)).await;
+    let (mut transcript, shows_status) =
+        (Transcript::new(progress::is_visible()), style != Style::Test { is_verbose: false });
+    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std), shows_status, &mut transcript).await;
     let records = match (&finished, &report) {
         (Err(_), None) => None,
         (Err(_), Some(_)) => Box::pin(read_report_records(cluster, run, None)).await.ok(),
@@ -88,21 +102,23 @@ pub(super) async fn wait_for_verdict(
         })),
     };
     if let Some(records) = &records {
-        let lines = findings::lines(&report::findings(records));
-        for line in lines.iter().map(String::as_str).chain(lines.first().map(|_| "")) {
-            warn(format_args!("{line}"));
+        let mut document = report::create_report(records, None);
+        transcript.finish(&document, records).iter().for_each(|line| warn_styled(line));
+        if let Some(directory) = &report {
+            // After a timeout, the report describes the cycles until now, and its failure must not hide the timeout.
+            let written =
+                write_files_of_report(Source::Cluster(cluster), &mut document, (records, None), directory).await;
+            match written {
+                Ok(paths) if shows_status => print_paths(&paths)?,
+                Ok(_) => warn(format_args!("Report: {}", directory.join("report.html").display())),
+                Err(error) if finished.is_ok() => return Err(error),
+                Err(_) => {}
+            }
         }
-    }
-    match (records, report) {
-        (Some(records), Some(directory)) if finished.is_ok() => {
-            write_report(Source::Cluster(cluster), &records, None, &directory).await?;
+        match transcript::closing_line(&document, records).filter(|_| style != Style::Wait) {
+            Some(line) => warn_styled(&line),
+            None => print_cause(&document),
         }
-        // After a timeout, the report describes the cycles until now.
-        (Some(records), Some(directory)) => {
-            _ = write_report(Source::Cluster(cluster), &records, None, &directory).await;
-        }
-        (Some(records), None) => print_cause(&report::create_report(&records, None)),
-        (None, _) => {}
     }
     Ok(ExitCode::from(verdict_code(&finished?.status.unwrap_or_default())))
 }
@@ -124,33 +140,54 @@ pub(super) async fn write_report(
     output: &Path,
 ) -> Result<bool, CliError> {
     let mut report = report::create_report(records, baseline);
-    Box::pin(super::artifacts::copy(source, &mut report, output)).await;
-    let files = report::render_files(&report, records, baseline)?;
-    write_files(output, files)?;
-    write_files(
-        output,
-        report::profile_files(records).map_err(|source| CliError::Write { path: output.into(), source })?,
-    )?;
-    report::sentences::verdict::missing_faults(&report).for_each(|warning| warn(format_args!("{warning}")));
+    print_paths(&write_files_of_report(source, &mut report, (records, baseline), output).await?)?;
     print_cause(&report);
     Ok(report::has_succeeded(&report))
 }
 
+async fn write_files_of_report(
+    source: Source<'_>,
+    report: &mut report::Report,
+    (records, baseline): (&RunRecords, Option<&RunRecords>),
+    output: &Path,
+) -> Result<Vec<PathBuf>, CliError> {
+    Box::pin(super::artifacts::copy(source, report, output)).await;
+    let mut paths = write_quietly(output, report::render_files(report, records, baseline)?)?;
+    let profiles = report::profile_files(records).map_err(|source| CliError::Write { path: output.into(), source })?;
+    paths.extend(write_quietly(output, profiles)?);
+    Ok(paths)
+}
+
 /// Writes files into a directory, and prints their paths.
 pub(super) fn write_files(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRef<[u8]>)>) -> Result<(), CliError> {
+    print_paths(&write_quietly(output, files)?)
+}
+
+fn write_quietly(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRef<[u8]>)>) -> Result<Vec<PathBuf>, CliError> {
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
+    let mut paths = Vec::new();
     for (name, content) in files {
         let path = output.join(name);
         fs::write(&path, content).map_err(failed(path.clone()))?;
-        print(&format!("{}\n", path.display()))?;
+        paths.push(path);
     }
-    Ok(())
+    Ok(paths)
+}
+
+fn print_paths(paths: &[PathBuf]) -> Result<(), CliError> {
+    paths.iter().try_for_each(|path| {
+        print(&format!(
+            "{}
+",
+            path.display()
+        ))
+    })
 }
 
 /// Prints the first sentence of a report to standard error, so that scripts still find the progress and the paths on standard output.
 fn print_cause(report: &report::Report) {
-    warn(format_args!("{}: {}", report::sentences::verdict::verdict(report), report.cause));
+    warn(format_args!("{}: {}", report::sentences::verdict_name(report), report.cause));
     if let Some(search) = report.search() {
         warn(format_args!("To find the first bad value: {search}"));
     }

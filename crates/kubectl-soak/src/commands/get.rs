@@ -226,7 +226,9 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
             let _ = writeln!(text, "{:<14}{style}{value}{style:#}", format!("{name}:"));
         }
     }
-    for line in findings::lines(&status.findings) {
+    let summary = soak_api::records::SummaryRecord::from_status(soak_api::records::RunRef::default(), &status);
+    let missing = soak_findings::find_missing_parts(&summary, &[]);
+    for line in findings::lines(&status.findings.iter().cloned().chain(missing).collect::<Vec<_>>()) {
         let _ = writeln!(text, "{}", format_line(&clean(&line), columns));
     }
     let section = if status.phase.is_final() { None } else { status.current_section.as_ref() };
@@ -293,7 +295,7 @@ fn format_line(line: &str, columns: Option<usize>) -> String {
 }
 
 /// Returns the fields at the top of the view.
-fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static str, String); 11] {
+fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static str, String); 10] {
     let attempt = if status.attempt > 1 { format!(" (attempt {})", status.attempt) } else { String::new() };
     let counts = &status.cycles;
     let inconclusive =
@@ -315,7 +317,6 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
                 .collect::<Vec<_>>()
                 .join(": "),
         ),
-        ("Not tested", status.untested().join(", ")),
         (
             "Cycles",
             if status.progress.is_empty() {

@@ -9,6 +9,7 @@ pub(crate) mod arguments;
 mod artifacts;
 mod complete;
 mod control;
+mod delays;
 mod doctor;
 mod events;
 mod get;
@@ -26,6 +27,7 @@ mod scheduled_runs;
 mod search;
 mod start;
 mod test;
+mod transcript;
 pub(crate) mod validate;
 mod wait;
 
@@ -42,7 +44,7 @@ use crate::{
 };
 pub use arguments::Arguments;
 use arguments::{ClusterCommand, ClusterOptions, Command, DebugCommand};
-use control::{control, started, wait_for_verdict};
+use control::{Style, control, started, wait_for_verdict};
 use records::read_run;
 use soak_limits::clock;
 
@@ -139,7 +141,7 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             }
         }
         ClusterCommand::Wait { run, timeout, report } => {
-            Box::pin(wait_for_verdict(cluster, &run, timeout, report)).await
+            Box::pin(wait_for_verdict(cluster, &run, timeout, report, Style::Wait)).await
         }
         ClusterCommand::Events { run, json: true, attempt } => events::print_run_log(cluster, &run, attempt).await,
         ClusterCommand::Events { run, .. } => Box::pin(events::print_events(cluster, &run)).await,

@@ -2,20 +2,27 @@
 
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
+use chrono::Utc;
 use futures::StreamExt;
 use kube::runtime::watcher;
 use tokio::time::Instant;
 
-use super::news::News;
+use super::{
+    delays::Delays,
+    news::News,
+    transcript::{self, Transcript},
+};
 use crate::{
     cluster::Cluster,
     error::CliError,
-    output::print::{print, warn},
+    output::{
+        print::{print, warn, warn_styled},
+        progress,
+    },
 };
 use soak_api::{
     Reason, RunState, SoakRun,
     checkpoint::{AlertState, RunPhase},
-    records::describe_untested,
 };
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
@@ -23,30 +30,42 @@ pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for which the command waits for new credentials. In a pipeline, none will come.
 const LOGIN_TIME: Duration = Duration::from_mins(2);
 
-/// Waits until a run has finished, and prints a line for each change of its progress. Faults and findings go to standard error. Returns the finished run.
-pub async fn wait(cluster: &Cluster, name: &str, timeout: Option<Duration>) -> Result<SoakRun, CliError> {
-    let (mut printed, mut news) = (String::new(), News::default());
+/// Waits until a run has finished, and returns it. Its progress goes to standard output, and faults and findings go to standard error.
+pub(super) async fn wait(
+    cluster: &Cluster,
+    name: &str,
+    timeout: Option<Duration>,
+    shows_status: bool,
+    transcript: &mut Transcript,
+) -> Result<SoakRun, CliError> {
+    let (mut printed, mut news, mut delays) = (String::new(), News::default(), Delays::default());
     let finished = follow(cluster, name, async |run| {
-        let status = run.status.clone().unwrap_or_default();
-        for line in news.lines(&status) {
-            warn(format_args!("{line}"));
-        }
-        if let Some(line) = describe_untested(&status.untested()) {
-            print(&format!("{line}\n"))?;
+        let (status, now) = (run.status.clone().unwrap_or_default(), Utc::now());
+        if status.test_plan.is_some() {
+            let delays = delays.find(cluster, run, &status).await;
+            transcript.update(&status, &delays, now).iter().for_each(|line| warn_styled(line));
+            progress::show(&transcript::describe_activity(&status, now));
+        } else {
+            news.lines(&status).iter().for_each(|line| warn_styled(&soak_api::text::printable(line)));
         }
         let line = progress(&status);
-        if line != printed {
-            print(&format!("{line}\n"))?;
+        if shows_status && line != printed {
+            print(&format!(
+                "{line}
+"
+            ))?;
             printed = line;
         }
         Ok(())
     });
-    match timeout {
+    let result = match timeout {
         None => finished.await,
         Some(limit) => {
-            tokio::time::timeout(limit, finished).await.map_err(|_| CliError::NotFinished(name.to_owned()))?
+            tokio::time::timeout(limit, finished).await.unwrap_or_else(|_| Err(CliError::NotFinished(name.to_owned())))
         }
-    }
+    };
+    progress::clear();
+    result
 }
 
 /// Calls a function with the run when it changes, and at least once a second, until the run has finished. Returns the finished run.
@@ -166,7 +185,11 @@ mod tests {
     async fn wait_ignores_result_of_previous_run_attempt() {
         let status = |phase: &str, token: &str| json!({"phase": phase, "rerunToken": token, "progress": "1/1"});
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
-        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20))).await.unwrap().status.unwrap();
+        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20)), true, &mut Transcript::default())
+            .await
+            .unwrap()
+            .status
+            .unwrap();
         assert_eq!(progress(&status), "Failed, 1/1 cycles, 0 failed: No verdict: : ");
     }
 
@@ -180,7 +203,10 @@ mod tests {
             std::future::ready(Response::builder().status(code).body(Body::from(body.to_string().into_bytes())))
         };
         let cluster = Cluster::new(Client::new(tower::service_fn(serve), "team"), "team");
-        let error = wait(&cluster, "nightly", Some(Duration::from_hours(1))).await.unwrap_err().to_string();
+        let error = wait(&cluster, "nightly", Some(Duration::from_hours(1)), true, &mut Transcript::default())
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("expired") && error.contains("kubectl soak wait nightly -n team"), "{error}");
     }
 

@@ -74,27 +74,3 @@ mod tests {
         fs::remove_dir_all(directory).unwrap();
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn script_has_only_files_that_it_uses() {
-        let directory = std::env::temp_dir().join(format!("soak-init-{}", std::process::id()));
-        fs::create_dir_all(&directory).unwrap();
-        let used = [
-            ("main.js", "  import {a} from './lib.js';\r\n\tget(`${__ENV.BASE_URL}/ü`); // '.env' \n\n"),
-            ("lib.js", "open(\"users.csv\")"),
-            ("users.csv", "no"),
-        ];
-        let others = [(".env", "a"), ("other.js", ""), ("locustfile.py", "from tasks import a"), ("tasks.py", "")];
-        for (name, text) in used.into_iter().chain(others) {
-            fs::write(directory.join(name), text).unwrap();
-        }
-        let files = |tool, name| read(tool, &directory.join(name)).unwrap().files;
-        assert_eq!(files(Tool::K6, "main.js"), used.map(|(name, text)| (name.into(), text.into())).into());
-        assert!(files(Tool::Locust, "locustfile.py").keys().eq(["locustfile.py", "tasks.py"]));
-        fs::remove_dir_all(directory).unwrap();
-    }
-}

@@ -1,22 +1,44 @@
 //! Findings and gaps as text for the terminal.
 
-use soak_api::findings::Finding;
+use anstyle::{AnsiColor, Style};
+
+use soak_api::{findings::Finding, text::printable};
 use soak_findings::words::sentence;
 
-/// Returns the details and the advice of a finding.
-pub(crate) fn advice_lines(Finding { details, fix, skip, .. }: &Finding) -> Vec<String> {
-    let mut lines: Vec<String> = details.iter().map(|detail| sentence(detail)).collect();
-    lines.push(format!("Fix: {}", sentence(fix)));
-    lines.extend(skip.iter().map(|skip| format!("Skip: {skip}")));
+pub(crate) const GOOD: Style = AnsiColor::Green.on_default();
+pub(crate) const BAD: Style = AnsiColor::Red.on_default().bold();
+pub(crate) const DOUBTFUL: Style = AnsiColor::Yellow.on_default();
+/// Maximum length of a line. Terminals wrap it further, but the logs of CI systems don't.
+pub(crate) const WIDTH: usize = 180;
+
+/// Returns the word with which a finding or a gap starts, and its style.
+pub(crate) const fn level(finding: &Finding) -> (&'static str, Style) {
+    match finding.kind {
+        kind if kind.prevents_success() => ("inconclusive", DOUBTFUL),
+        kind if kind.is_gap() => ("warning", DOUBTFUL),
+        _ => ("error", BAD),
+    }
+}
+
+/// Returns the lines of a finding or a gap, with escaped text and with colors.
+pub(crate) fn styled_block(finding: &Finding) -> Vec<String> {
+    let Finding { id, message, details, fix, skip, .. } = finding;
+    let wrap = |start: &str, indent: &str, text: &str| {
+        let options = textwrap::Options::new(WIDTH).initial_indent(start).subsequent_indent(indent);
+        let options = options.word_splitter(textwrap::WordSplitter::NoHyphenation);
+        textwrap::wrap(&printable(text), options).into_iter().map(String::from).collect::<Vec<_>>()
+    };
+    let (word, style) = level(finding);
+    let mut lines = wrap("", "  ", &format!("{word}[{id}]: {}", sentence(message)));
+    lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
+    let labeled = details.iter().map(|detail| ("  Note:  ", sentence(detail)));
+    let labeled = labeled.chain([("  Fix:   ", sentence(fix))]).chain(skip.iter().map(|it| ("  Allow: ", it.clone())));
+    lines.extend(labeled.flat_map(|(label, text)| wrap(label, "         ", &text)));
     lines
 }
 
-/// Returns a block of lines for each finding and gap, each after an empty line. The caller escapes them.
+/// Returns the lines of each finding and gap without colors, each after an empty line.
 pub(crate) fn lines(all: &[Finding]) -> Vec<String> {
-    let block = |finding: &Finding| {
-        let title = if finding.kind.is_gap() { format!("{} (gap)", finding.id) } else { finding.id.clone() };
-        let body = [sentence(&finding.message)].into_iter().chain(advice_lines(finding));
-        [String::new(), title].into_iter().chain(body.map(|line| format!("  {line}")))
-    };
-    all.iter().flat_map(block).collect()
+    let lines = all.iter().flat_map(|finding| [String::new()].into_iter().chain(styled_block(finding)));
+    lines.map(|line| anstream::adapter::strip_str(&line).to_string()).collect()
 }

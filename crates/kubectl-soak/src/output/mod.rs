@@ -4,6 +4,7 @@
 
 pub(crate) mod findings;
 pub(crate) mod print;
+pub(crate) mod progress;
 pub(crate) mod screen;
 pub(crate) mod table;
 pub(crate) mod text;

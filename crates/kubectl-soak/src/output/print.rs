@@ -4,12 +4,13 @@ use std::io::{self, ErrorKind, Write};
 
 use serde::Serialize;
 
+use super::progress;
 use crate::error::CliError;
 use clap::ValueEnum;
 
 /// Writes a result. `println!` panics if its reader has closed the pipe, as `head` does.
 pub(crate) fn print(text: &str) -> Result<(), CliError> {
-    print_to(&mut io::stdout().lock(), text)
+    progress::suspend(|| print_to(&mut io::stdout().lock(), text))
 }
 
 /// Writes a part of an endless output. Unlike [`print`], ends the command if the reader has closed the pipe.
@@ -54,7 +55,12 @@ fn check_written(result: io::Result<()>) -> Result<(), CliError> {
 
 /// Writes a line to standard error. Nothing can report a failure to do so.
 pub(crate) fn warn(line: std::fmt::Arguments<'_>) {
-    let _ = writeln!(io::stderr(), "{}", soak_api::text::printable(&line.to_string()).replace('\n', " "));
+    warn_styled(&soak_api::text::printable(&line.to_string()).replace('\n', " "));
+}
+
+/// Writes a line with colors to standard error, unless that is not a terminal or `NO_COLOR` is set. The caller has escaped everything else.
+pub(crate) fn warn_styled(line: &str) {
+    let _ = progress::suspend(|| writeln!(anstream::stderr(), "{line}"));
 }
 
 /// Format of structured data.

@@ -29,8 +29,8 @@ pub use document::{
 };
 pub use records::RunRecords;
 pub(crate) use records::missing_lines;
+pub(crate) use render::table::operation_table;
 pub use render::{ReportError, history, page::render as render_page, render_files, search};
-pub(crate) use sentences::findings;
 
 /// Analyzes a run and compares it with a baseline.
 pub fn create_report(run: &RunRecords, baseline: Option<&RunRecords>) -> Report {

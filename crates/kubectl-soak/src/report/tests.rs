@@ -13,7 +13,7 @@ use super::{
     render_files,
     samples::{SampleOptions, run, usage_monitor},
     schema,
-    sentences::{drifts, verdict},
+    sentences::drifts,
     series,
 };
 use soak_api::{
@@ -310,15 +310,19 @@ fn correlation_with_injections_is_reported() {
     );
 }
 
+fn missing_faults(report: &Report) -> Vec<String> {
+    let gaps = report.findings.iter().filter(|gap| gap.id == "not-tested/faults");
+    gaps.flat_map(|gap| [vec![gap.message.clone()], gap.details.clone()].concat()).collect()
+}
+
 #[test]
 fn fault_that_was_never_injected_is_reported() {
     let mut records = run("tonight", SampleOptions { cycles: 9, ..SampleOptions::default() });
-    let expected =
-        "the fault switch/pause-primary was never injected, so the run has not tested it: NoMatchingTarget: no pod";
+    let expected = "the fault switch/pause-primary was never injected: NoMatchingTarget: no pod";
     let is_reported = |records: &RunRecords| {
         let report = create_report(records, None);
         let files = render_files(&report, records, None).unwrap();
-        let warnings: Vec<String> = verdict::missing_faults(&report).collect();
+        let warnings: Vec<String> = missing_faults(&report);
         assert_eq!(file(&files, "report.html").contains("was never injected"), !warnings.is_empty());
         assert_eq!(file(&files, "report.md").contains("was never injected"), !warnings.is_empty());
         warnings.iter().any(|warning| warning.ends_with(expected))
@@ -334,7 +338,7 @@ fn fault_that_was_never_injected_is_reported() {
     assert!(is_reported(&records));
     assert!(!create_report(&records, None).correlations.iter().any(|it| it.on == "injection"));
     records.cycles.remove(0);
-    let warnings: Vec<String> = verdict::missing_faults(&create_report(&records, None)).collect();
+    let warnings: Vec<String> = missing_faults(&create_report(&records, None));
     assert!(warnings[0].contains("in the cycles that still have a record"), "{warnings:?}");
 }
 
@@ -350,9 +354,8 @@ fn faults_that_aborted_run_has_not_reached_share_one_warning() {
     fault.outputs.clear();
     let later = StepRecord { name: "reset".into(), reason: Reason::default(), message: String::new(), ..fault.clone() };
     steps.push(later);
-    let warnings: Vec<String> = verdict::missing_faults(&create_report(&records, None)).collect();
-    let expected =
-        "Warning: the faults switch/pause-primary, switch/reset were never injected, so the run has not tested them.";
+    let warnings: Vec<String> = missing_faults(&create_report(&records, None));
+    let expected = "the faults switch/pause-primary, switch/reset were never injected";
     assert_eq!(warnings, [expected]);
 }
 

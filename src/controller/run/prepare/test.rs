@@ -22,7 +22,7 @@ use soak_api::{
     names::label,
     spec::{
         connection::KeyRef,
-        test::{TestSpec, is_name},
+        test::{TestSpec, is_name, name_fields},
     },
     status::test_plan::TestPlan,
 };
@@ -171,7 +171,7 @@ struct Task<'a> {
 impl Task<'_> {
     /// Names the options as the author of the run knows them.
     fn word(&self, message: &str) -> String {
-        if self.run.labels().contains_key(label::TEST) { message.into() } else { soak_generator::name_fields(message) }
+        if self.run.annotations().contains_key(label::TEST_COMMAND) { message.into() } else { name_fields(message) }
     }
 
     fn refuse(&self, Refusal(message): &Refusal) -> Obstacle {

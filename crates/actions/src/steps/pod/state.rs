@@ -359,7 +359,8 @@ fn evaluate_waiting_pod(pod: &PodSummary, now: DateTime<Utc>) -> StepObservation
     let unscheduled = pod.conditions.iter().find(|condition| condition.type_ == "PodScheduled" && !condition.is_true);
     match unscheduled {
         Some(condition) => {
-            StepObservation::Pending { reason: condition.reason.as_str().into(), message: condition.message.clone() }
+            let message = soak_api::text::first_sentence(&condition.message).to_owned();
+            StepObservation::Pending { reason: condition.reason.as_str().into(), message }
         }
         None if pod.node.is_none() => {
             StepObservation::Pending { reason: Reason::Unschedulable, message: "the pod is not scheduled yet".into() }

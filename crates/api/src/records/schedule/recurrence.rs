@@ -248,16 +248,8 @@ fn search_command(schedule: &str, parameter: &str, earlier: &[HistoryEntry], run
         return None;
     }
     let [question, schedule, namespace] =
-        [&format!("{parameter}={}", values.join(",")), schedule, &run.run.namespace].map(quote_for_shell);
+        [&format!("{parameter}={}", values.join(",")), schedule, &run.run.namespace].map(text::quote_for_shell);
     Some(format!("kubectl soak search soakschedule/{schedule} --first-bad {question} --namespace {namespace}"))
-}
-
-fn quote_for_shell(word: &str) -> String {
-    if word.chars().all(|c| c.is_ascii_alphanumeric() || "=,.-_:/@+".contains(c)) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]

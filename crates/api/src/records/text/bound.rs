@@ -187,7 +187,7 @@ impl Truncate for SummaryRecord {
             self.snapshots.clear();
             (self.provenance, self.evidence) = (None, None);
             self.history.faults.clear();
-            self.incidents = None;
+            (self.incidents, self.test) = (None, None);
             self.findings.truncate(1);
             self.alerts.clear();
             self.monitors.clear();

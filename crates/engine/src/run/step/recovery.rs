@@ -116,15 +116,16 @@ pub(super) fn complete(
                     _ => format!("load {load} never noticed it"),
                 };
                 let message = format!(
-                    "{cause}, so the recovery wasn't tested; if the pods have peers, request a path that needs them (--path)"
+                    "{cause}, so the recovery wasn't tested; if the service has dependencies, send a request that needs them"
                 );
                 result.outputs.insert(InjectStep::SHORTFALL.into(), OutputValue::Text(message));
             }
         }
         Judgment::NotRecovered(symptom) => {
             let fault = faults::title(recovery.trouble, &step.name, &result.outputs);
-            let message =
-                sentence::not_recovered(recovery, &fault, &result.outputs, period.until - period.from, &symptom);
+            let has_several = context.run.status.as_ref().is_some_and(|status| status.loads.len() > 1);
+            let named = has_several.then_some(load.as_str());
+            let message = sentence::not_recovered(named, &fault, &result.outputs, period.until - period.from, &symptom);
             result.outputs.insert(InjectStep::LOAD_SYMPTOM.into(), OutputValue::Text(symptom));
             for name in [InjectStep::BUSY_NODE, InjectStep::SYMPTOM_KINDS] {
                 result.outputs.extend(step.outputs.remove_entry(name));

@@ -16,6 +16,8 @@ use soak_plan::{
 
 /// Time within which the samples of the CPU have arrived, in seconds.
 const SAMPLE_DELAY: i64 = 30;
+/// Time in seconds after which an error can be a timeout of the service itself, such as that of its pool.
+const OWN_TIMEOUT: f64 = 1.0;
 
 /// Adds the new ticks of loads. Only inspectors tell whether a node was busy.
 pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunState, context: &Context<'_>) {
@@ -40,7 +42,7 @@ pub(super) fn add_recent(plan: &Plan, counted: &[Counted<'_>], status: &mut RunS
     }
 }
 
-/// Returns the longest wait in a tick that misses a check, or zero if its requests have mostly failed without a timeout.
+/// Returns the longest wait in a tick that misses a check, or zero if its requests have failed at once.
 fn find_delay(check: &CheckPlan, tick: &Tick, request: Option<&str>, figure: LoadFigure) -> Option<f64> {
     let tally: Tally = soak_analysis::load::select(&tick.requests, request);
     match (figure, check.statistic) {
@@ -51,7 +53,9 @@ fn find_delay(check: &CheckPlan, tick: &Tick, request: Option<&str>, figure: Loa
         }
         (LoadFigure::Outcomes, _) if tally.failures > 0 => {
             let timeouts = tally.causes.get(cause::TIMEOUT).copied().unwrap_or(0);
-            if timeouts > tally.failures / 2 { tally.failed.quantile(1.0) } else { Some(0.0) }
+            let longest = tally.failed.quantile(1.0);
+            let has_waited = timeouts > tally.failures / 2 || longest >= Some(OWN_TIMEOUT);
+            if has_waited { longest } else { Some(0.0) }
         }
         _ => None,
     }
@@ -65,7 +69,7 @@ fn settle(seconds: &mut BadSeconds, until: i64, overloads: &Overloads) {
         let end = second.saturating_mul(1_000);
         let time = [end.saturating_sub((delay.clamp(1.0, 600.0) * 1e3) as i64), end].into();
         seconds.all += 1;
-        if delay > 0.0 && overloads.explain(None, time, delay) {
+        if delay > 0.0 && (overloads.explain(None, time, delay) || overloads.is_node_crowded(time)) {
             seconds.starved += 1;
         } else if delay > 0.0 && overloads.is_node_full(time) {
             seconds.on_full_node += 1;

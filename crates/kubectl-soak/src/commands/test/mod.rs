@@ -12,7 +12,7 @@ use std::{path::PathBuf, pin::pin, process::ExitCode, time::Duration};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
-    control::{NO_VERDICT, wait_for_verdict},
+    control::{NO_VERDICT, Style, wait_for_verdict},
     doctor,
 };
 use crate::{
@@ -54,10 +54,13 @@ pub(super) struct Options {
     /// Directory for the report.
     #[arg(long, value_name = "DIR", default_value = "soak-report")]
     report: PathBuf,
+    /// Also print the status of the run, and the paths of all files of the report.
+    #[arg(short, long)]
+    verbose: bool,
 }
 
 pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Options { workload, shape, consent, timeout, report } = options;
+    let Options { workload, shape, consent, timeout, report, verbose } = options;
     let Prepared { plan, objects } = preparation::prepare(cluster, &workload, &shape).await?;
     if let Some(label) = &plan.required_label {
         consent::check_label(cluster, label).await?;
@@ -81,7 +84,7 @@ pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode
         return Err(error);
     }
     print(&format!("soakrun.soak.dev/{} created\n", objects.run))?;
-    Box::pin(follow(cluster, &objects, &mut interrupts, timeout, report)).await
+    Box::pin(follow(cluster, &objects, &mut interrupts, timeout, report, Style::Test { is_verbose: verbose })).await
 }
 
 /// Creates the objects, and waits until an operator has started the run.
@@ -107,10 +110,11 @@ async fn follow(
     interrupts: &mut Interrupts,
     timeout: Option<soak_api::Duration>,
     report: PathBuf,
+    style: Style,
 ) -> Result<ExitCode, CliError> {
     let run = &objects.run;
     let mut verdict = pin!(async {
-        let code = Box::pin(wait_for_verdict(cluster, run, None, Some(report))).await;
+        let code = Box::pin(wait_for_verdict(cluster, run, None, Some(report), style)).await;
         objects.delete_roles_after_run().await;
         code
     });
@@ -147,6 +151,7 @@ async fn follow(
         code = verdict => if has_timed_out { code.and(Err(CliError::NotFinished(run.clone()))) } else { code },
         () = interrupts.next() => {
             let namespace = cluster.namespace();
+            crate::output::progress::clear();
             warn(format_args!("The operator finishes the revert. To follow it, use: kubectl soak wait {run} -n {namespace}"));
             Ok(ExitCode::from(NO_VERDICT))
         }

@@ -24,7 +24,7 @@ use crate::{
 use soak_api::{
     RunState,
     checkpoint::RunPhase,
-    names::{GROUP, VERSION},
+    names::{GROUP, VERSION, label},
     spec::test::{TEST_ACCOUNT, TestSpec, WorkloadRef},
     status::test_plan::TestPlan,
 };
@@ -82,7 +82,8 @@ async fn with_test_account<'a>(
         let metadata = |name: &str| json!({"name": name, "namespace": namespace});
         let files =
             json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata(&config_map), "data": form.files});
-        let run = json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "SoakRun", "metadata": metadata(name), "spec": spec});
+        let mut run = json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "SoakRun", "metadata": metadata(name), "spec": spec});
+        run["metadata"]["annotations"][label::TEST_COMMAND] = command_line(namespace).into();
         let manifests = (!form.files.is_empty()).then_some(files).into_iter().chain([run]);
         Objects::new(cluster, workload.owner(), manifests.collect())
     };
@@ -129,9 +130,28 @@ async fn with_own_roles<'a>(
     if let Some(run) = manifests.last_mut() {
         // A schedule with `spec.test` must wait for this run too.
         run["spec"]["mutex"] = json!({"name": workload.mutex()});
+        let annotations = &mut run["metadata"]["annotations"];
+        annotations[label::TEST_COMMAND] = command_line(cluster.namespace()).into();
+        annotations[label::TEST_PLAN] = json!(soak.plan).to_string().into();
     }
     let plan = TestPlan { required_label: find_missing_label(cluster, &arguments).await, ..soak.plan };
     Ok(Prepared { plan, objects: Objects::new(cluster, workload.owner(), manifests) })
+}
+
+/// Returns this call without the options that only fit the machine or the job that has made it.
+fn command_line(namespace: &str) -> String {
+    const WITH_VALUE: [&str; 6] = ["--kubeconfig", "--context", "--as", "--report", "--namespace", "-n"];
+    let mut arguments = std::env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned());
+    let mut words = vec!["kubectl".to_owned(), "soak".to_owned()];
+    while let Some(argument) = arguments.next() {
+        let name = argument.split_once('=').map_or(&*argument, |(name, _)| name);
+        if WITH_VALUE.contains(&&*argument) {
+            arguments.next();
+        } else if !WITH_VALUE.contains(&name) && !["--yes", "-y"].contains(&name) {
+            words.push(soak_api::text::quote_for_shell(&argument));
+        }
+    }
+    format!("{} -n {namespace}", words.join(" "))
 }
 
 async fn find_missing_label(cluster: &Cluster, operator_arguments: &[String]) -> Option<String> {

@@ -9,14 +9,13 @@ use super::{
 use crate::report::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     records::RunRecords,
-    sentences::{comparison, drifts, format, notes::notes, verdict},
+    sentences::{comparison, drifts, format, notes::notes, test_result, unresolved_alert, verdict_name},
 };
 use soak_api::{
     checkpoint::{CheckStatus, RunPhase},
     findings::Finding,
-    records::describe_untested,
 };
-use soak_findings::words::sentence;
+use soak_findings::{parts::Part, words::sentence};
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
@@ -36,32 +35,51 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
         RunPhase::Aborted => "⏹️",
         _ => "⏳",
     };
-    let word = verdict::verdict(report);
-    add_line(
-        &mut out,
-        format_args!("## {sign} {word}: {}/{}\n", escape(&report.run.namespace), escape(&report.run.name)),
-    );
+    let (word, test) = (verdict_name(report), test_result(report, run));
+    let (name, result) = match &test {
+        Some(test) => (format!("{} in {}", test.workload, report.run.namespace), sentence(&test.tally)),
+        None => (format!("{}/{}", report.run.namespace, report.run.name), report.cause.clone()),
+    };
     add_line(
         &mut out,
         format_args!(
-            "**{}**
+            "## {sign} {word}: {}
+
+**{}**
 ",
-            escape(&report.cause)
+            escape(&name),
+            escape(&result)
         ),
     );
+    if let Some(test) = &test {
+        add_line(
+            &mut out,
+            format_args!(
+                "| | part | result |
+| --- | --- | --- |"
+            ),
+        );
+        for Part { name, mark, result } in &test.parts {
+            add_line(&mut out, format_args!("| {} | {} | {} |", mark.as_str(), escape(name), escape(result)));
+        }
+        add_line(&mut out, format_args!(""));
+    }
     if let Some(search) = report.search() {
         add_line(&mut out, format_args!("To find the first bad value: `{}`\n", escape_code(search)));
     }
-    if let Some(line) = describe_untested(&report.not_tested) {
-        add_line(&mut out, format_args!("{}.\n", escape(&line)));
-    }
     add_findings(&mut out, "Findings", report.findings.iter().filter(|it| !it.kind.is_gap()));
-    add_findings(&mut out, "Gaps", report.findings.iter().filter(|it| it.kind.is_gap()));
+    add_findings(&mut out, "Not tested", report.findings.iter().filter(|it| it.kind.is_gap()));
+    add_table(&mut out, "operation", &table::operation_table(report), MAX_OPERATIONS);
+    if test.is_some() {
+        add_line(
+            &mut out,
+            format_args!("\n<details><summary>Details of the run {}</summary>\n", escape(&report.run.name)),
+        );
+    }
     for note in notes(report, run) {
         add_line(&mut out, format_args!("- {}", escape(&note)));
     }
     add_checks(&mut out, report);
-    add_table(&mut out, "operation", &table::operation_table(report), MAX_OPERATIONS);
     add_table(&mut out, "fault", &table::fault_table(report), MAX_ROWS);
     add_counts(&mut out, report);
     add_loads(&mut out, report);
@@ -81,6 +99,9 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
     );
     add_line(&mut out, format_args!("{}", escape(&report.summary)));
     add_environment(&mut out, report);
+    if test.is_some() {
+        add_line(&mut out, format_args!("\n</details>"));
+    }
     out
 }
 
@@ -97,7 +118,7 @@ fn add_findings<'a>(out: &mut String, title: &str, all: impl Iterator<Item = &'a
     add_line(out, format_args!("### {title}\n"));
     for Finding { id, message, details, fix, skip, .. } in all.iter().take(MAX_FINDINGS) {
         add_line(out, format_args!("1. {} `{}`", escape(&sentence(message)), escape_code(id)));
-        let advice = [format!("Fix: {fix}")].into_iter().chain(skip.iter().map(|skip| format!("Skip: {skip}")));
+        let advice = [format!("Fix: {fix}")].into_iter().chain(skip.iter().map(|skip| format!("Allow: {skip}")));
         for line in details.iter().take(2).map(|detail| sentence(detail)).chain(advice) {
             add_line(out, format_args!("   - {}", escape(&line)));
         }
@@ -261,7 +282,7 @@ fn add_alerts(out: &mut String, report: &Report) {
                 escape(&alert.subject),
                 alert.severity.as_str(),
                 time(alert.fired_at),
-                alert.resolved_at.map_or_else(|| verdict::unresolved_alert(report).to_owned(), time),
+                alert.resolved_at.map_or_else(|| unresolved_alert(report).to_owned(), time),
                 escape(&alert.cause)
             ),
         );

@@ -8,7 +8,7 @@ mod link;
 mod markdown;
 pub(crate) mod page;
 pub mod search;
-mod table;
+pub(crate) mod table;
 pub(crate) mod test_results;
 
 use super::{document::Report, records::RunRecords};

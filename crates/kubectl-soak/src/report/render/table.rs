@@ -20,15 +20,15 @@ const MAX_OUTCOMES: usize = 3;
 
 /// Table without empty columns.
 #[derive(Serialize)]
-pub(super) struct Table {
-    pub(super) columns: Vec<&'static str>,
-    pub(super) rows: Vec<Row>,
+pub(crate) struct Table {
+    pub(crate) columns: Vec<&'static str>,
+    pub(crate) rows: Vec<Row>,
 }
 
 #[derive(Serialize)]
-pub(super) struct Row {
-    pub(super) name: String,
-    pub(super) cells: Vec<String>,
+pub(crate) struct Row {
+    pub(crate) name: String,
+    pub(crate) cells: Vec<String>,
 }
 
 impl Table {
@@ -114,7 +114,7 @@ pub(super) fn fault_table(report: &Report) -> Table {
 }
 
 /// Returns a row for each operation of a release, with the old version before the new one in each cell.
-pub(super) fn operation_table(report: &Report) -> Table {
+pub(crate) fn operation_table(report: &Report) -> Table {
     let statuses = |figures: &OperationFigures| {
         let mut outcomes: Vec<(&String, &u64)> = figures.outcomes.iter().collect();
         outcomes.sort_by_key(|(_, count)| std::cmp::Reverse(**count));

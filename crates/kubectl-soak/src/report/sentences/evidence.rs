@@ -30,7 +30,7 @@ pub(crate) fn blocks(evidence: Option<&EvidenceRecord>, monitors: &[MonitorRecor
         });
         add(format!("goroutines or threads of pod {pod} at {at}, by function"), stacks.collect());
         add(
-            format!("sockets of pod {pod} at {at}, by peer and state"),
+            format!("sockets of pod {pod} at {at}, by address and state"),
             connections.iter().map(describe_group).collect(),
         );
     }

@@ -2,21 +2,11 @@
 
 use crate::report::document::Estimate;
 
-pub use soak_api::format::{duration, number, value};
+pub use soak_api::format::{duration, number, percent, value};
 pub(crate) use soak_findings::words::{count, counted};
 
 /// Cell without a value.
 pub(crate) const NONE: &str = "–";
-
-/// Formats a fraction as a percentage. Values near 0 % and 100 % have one more digit, unless it is zero.
-pub fn percent(share: f64) -> String {
-    let percent = share * 100.0;
-    let distance = percent.abs().min((100.0 - percent).abs());
-    let digits = usize::from(distance > 0.0 && distance < 5.0);
-    let text = format!("{percent:.digits$}").replace('-', "−");
-    let text = text.strip_suffix(".0").unwrap_or(&text);
-    if text == "−0" { "0 %".to_owned() } else { format!("{text} %") }
-}
 
 /// Formats a relative change as a percentage with its sign.
 pub fn signed_percent(share: f64) -> String {

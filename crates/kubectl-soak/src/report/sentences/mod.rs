@@ -8,8 +8,8 @@ pub(crate) mod evidence;
 pub mod format;
 mod load_periods;
 mod load_results;
+mod missing_faults;
 pub(crate) mod notes;
-pub mod verdict;
 
 use std::borrow::Cow;
 
@@ -18,10 +18,14 @@ use soak_api::{
     findings::Finding,
     records::{HistoryEntry, SummaryRecord},
 };
-use soak_findings::{headline, words};
+use soak_findings::{
+    parts::{self, Part},
+    verdict::{self, headline},
+    words,
+};
 
 /// Returns the findings and gaps of a run.
-pub(crate) fn findings(run: &RunRecords) -> Vec<Finding> {
+fn findings(run: &RunRecords) -> Vec<Finding> {
     let summary = summary(run);
     // Only the status of an active run knows the findings of its current cycle.
     if !summary.verdict.phase.is_final() && !summary.findings.is_empty() {
@@ -41,11 +45,48 @@ fn summary(run: &RunRecords) -> Cow<'_, SummaryRecord> {
 /// Adds the findings, the summary and the first sentence to a report.
 pub(super) fn add(report: &mut Report, run: &RunRecords) {
     report.findings = findings(run);
-    report.summary = verdict::success_summary(report);
-    report.cause = headline(&summary(run), &run.sections().collect::<Vec<_>>(), &report.findings);
+    report.summary = verdict::describe_statistics(&report.cycles, report.success_rate, &report.checks);
+    let (summary, sections) = (summary(run), run.sections().collect::<Vec<_>>());
+    report.cause = headline(&summary, &sections, &report.findings);
+    report.findings.extend(soak_findings::find_missing_parts(&summary, &sections));
+    if summary.test.is_none() {
+        missing_faults::add(report);
+    }
     if let Some(recurrence) = &report.recurrence {
         report.cause = words::extend(&report.cause, &recurrence.describe());
     }
+}
+
+/// Returns the verdict in one or two words.
+pub(crate) fn verdict_name(report: &Report) -> &'static str {
+    verdict::name(&report.verdict, report.cycles.completed)
+}
+
+/// Describes the end of an alert that was never resolved. Monitors end with their run.
+pub(crate) fn unresolved_alert(report: &Report) -> &'static str {
+    if report.finished_at.is_some() { "until the end of the run" } else { "still firing" }
+}
+
+/// Words for a run that is a test. The terminal and the first screen of each report show them.
+pub(crate) struct TestResult {
+    /// Workload, such as `deployment/shop`.
+    pub workload: String,
+    pub parts: Vec<Part>,
+    /// Counts, such as `2 errors in 8 min`.
+    pub tally: String,
+    /// Command that has started the test.
+    pub command: Option<String>,
+}
+
+pub(crate) fn test_result(report: &Report, run: &RunRecords) -> Option<TestResult> {
+    let summary = run.summary.as_ref()?;
+    let plan = summary.test.as_ref()?;
+    Some(TestResult {
+        workload: plan.workload_ref.to_string(),
+        parts: parts::find(summary, &run.sections().collect::<Vec<_>>(), &report.findings),
+        tally: verdict::tally(summary, &report.findings),
+        command: plan.command.clone(),
+    })
 }
 
 /// Returns the first sentence for an entry of a history. It has less data than the records, so the sentence can be shorter.

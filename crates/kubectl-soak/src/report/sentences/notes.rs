@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     comparison::{self, has_changed},
-    drifts, format, load_periods, load_results, verdict,
+    drifts, format, load_periods, load_results,
 };
 use crate::report::{
     document::{BaselineReport, ChangeVerdict, DriftDirection, MonitorReport, Report, has_succeeded},
@@ -29,7 +29,7 @@ pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
     let drifts = find_drifts(report, run).filter(|(metric, _)| !report.has_failed(*metric, Statistic::GrowthPerHour));
     let (leaks, drifts): (Vec<_>, Vec<_>) = drifts.partition(|(metric, _)| metric.is_of_monitor());
     let sentences = |all: Vec<(_, String)>| all.into_iter().map(|(_, sentence)| sentence).take(MAX_NOTES);
-    found.extend(sentences(leaks).chain(verdict::missing_faults(report).take(MAX_NOTES)));
+    found.extend(sentences(leaks));
     found.extend(kills(run).take(MAX_NOTES));
     found.extend(load_periods::notes(report, run).into_iter().take(MAX_NOTES));
     found.extend(load_results::notes(report).into_iter().take(MAX_NOTES));

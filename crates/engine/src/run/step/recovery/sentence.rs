@@ -6,11 +6,10 @@ use super::Outputs;
 use crate::loads::health::Symptom;
 use soak_analysis::load::cause;
 use soak_api::{checkpoint::OutputValue, format, spec::step::InjectStep};
-use soak_plan::run::LoadRecovery;
 
-/// Returns the sentence. `fault` is the title of the fault, and `outputs` are those of the injection.
+/// Returns the sentence. `load` is only set if the run has several, `fault` is the title of the fault, and `outputs` are those of the injection.
 pub(super) fn not_recovered(
-    recovery: &LoadRecovery,
+    load: Option<&str>,
     fault: &str,
     outputs: &Outputs,
     waited: TimeDelta,
@@ -22,8 +21,8 @@ pub(super) fn not_recovered(
         Some(OutputValue::Integer(count)) => format!(", and {count} pods are not ready"),
         _ => String::new(),
     };
-    let (load, waited) = (&recovery.load, waited.num_seconds());
-    format!("load {load} doesn't recover from {fault}: after {waited} s, {symptom}{pods}")
+    let subject = load.map_or_else(|| "the service".into(), |load| format!("load {load}"));
+    format!("{subject} didn't recover from {fault}: after {} s, {symptom}{pods}", waited.num_seconds())
 }
 
 /// Says what is still wrong with a load.

@@ -259,9 +259,14 @@ fn invalid_time_names_field_and_cure() {
 
 #[test]
 fn success_says_what_it_did_not_test() {
+    let missing = |status: &soak_api::RunState| {
+        let summary = soak_api::records::SummaryRecord::from_status(soak_api::records::RunRef::default(), status);
+        soak_findings::find_missing_parts(&summary, &[]).unwrap().message
+    };
     let status = five_minutes(json!({"statistic": "Max", "max": "1s"}), |_, _| 30).run_for(HOUR);
-    assert_eq!(status.untested(), ["no fault", "no leak check"]);
+    assert_eq!(missing(&status), "not tested: no fault, no leak check");
     let status = five_minutes(json!({"metric": "cycle", "statistic": "Max", "max": "1h"}), |_, _| 30).run_for(HOUR);
-    assert_eq!(status.untested()[2], "nothing judges the load shop");
-    assert_eq!(with_fault(json!({"statistic": "Max", "max": "1s"}), 0..0, |_, _| 30).untested(), ["no leak check"]);
+    assert!(missing(&status).ends_with("nothing judges the load shop"));
+    let status = with_fault(json!({"statistic": "Max", "max": "1s"}), 0..0, |_, _| 30);
+    assert_eq!(missing(&status), "not tested: no leak check");
 }

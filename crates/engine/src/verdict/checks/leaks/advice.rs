@@ -3,10 +3,7 @@
 use chrono::{DateTime, Utc};
 
 use super::judge::{Finding, Judgment, hours, is_garbage};
-use soak_api::{
-    checkpoint::{Inspection, Resource},
-    format,
-};
+use soak_api::checkpoint::{Inspection, NextStep, Resource};
 
 const MILLISECONDS_PER_HOUR: f64 = 3_600_000.0;
 /// Time by which a container that runs from the start to the end can miss the first cycle or the last one, in hours.
@@ -45,27 +42,16 @@ pub(super) fn hours_to_decide(worst: &Finding<'_>, all: &[Finding<'_>]) -> Optio
     all.iter().filter(is_open).filter_map(Finding::hours_to_decide).min_by(f64::total_cmp)
 }
 
-/// Returns the end of the sentence about a finding that is undecided or too short. `needed` comes from [`hours_to_decide`].
-pub(super) fn advise(finding: &Finding<'_>, needed: Option<f64>, run: &RunTime) -> String {
+/// Returns what would decide about a finding that is undecided or too short. `needed` comes from [`hours_to_decide`].
+pub(super) fn advise(finding: &Finding<'_>, needed: Option<f64>, run: &RunTime) -> NextStep {
     let Some(needed) = needed else {
-        if is_garbage(finding) {
-            return "to decide, name a metric of its heap in podLeaks.gauges, and add memory to podLeaks.ignore".into();
-        }
-        return "raise the limit to see whether the growth ends".into();
+        return if is_garbage(finding) { NextStep::MeasureHeap } else { NextStep::RaiseLimit };
     };
-    let inspected = hours(finding.inspection);
+    let inspected_hours = hours(finding.inspection);
     if run.is_covered_by(finding.inspection) {
         let unmeasured = (run.hours_since(run.started_at) - finding.trend.hours).max(0.0);
-        return format!("a decision needs a run with a duration of {}", round_up(needed + unmeasured));
+        return NextStep::RunLonger { hours: needed + unmeasured };
     }
-    let before_first_sample = (inspected - finding.trend.hours).max(0.0);
-    format!(
-        "the pod ran for only {} of the run, and a decision needs {} between two restarts, so lengthen the phase before them",
-        format::duration((inspected * 3_600.0).round()),
-        round_up(needed + before_first_sample),
-    )
-}
-
-fn round_up(hours: f64) -> String {
-    format::forecast(if hours < 3.0 { (hours * 60.0 - 1e-6).ceil() / 60.0 } else { hours.ceil() })
+    let before_first_sample = (inspected_hours - finding.trend.hours).max(0.0);
+    NextStep::LiveLonger { inspected_hours, hours: needed + before_first_sample }
 }

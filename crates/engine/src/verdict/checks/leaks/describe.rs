@@ -45,10 +45,10 @@ pub(super) fn first_limit(finding: &Finding<'_>) -> Option<Limit> {
 }
 
 /// Returns the sentence about a finding that isn't clean.
-pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: &str) -> String {
+pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>) -> String {
     let Finding { inspection, series, judgment, trend, step, .. } = finding;
     if let (Some(step), Judgment::Undecided | Judgment::Leak) = (*step, judgment) {
-        return describe_step(finding, step, advice);
+        return describe_step(finding, step);
     }
     let pod = &inspection.pod;
     let resource = &series.resource;
@@ -70,22 +70,18 @@ pub(super) fn describe(finding: &Finding<'_>, per_request: Option<f64>, advice: 
         Judgment::Leak => format!("pod {pod} leaks {growth}{end}"),
         Judgment::Undecided if is_garbage(finding) => {
             let runtime = inspection.runtime.title();
-            format!("pod {pod} gains {growth}{end}, which can be garbage that {runtime} hasn't collected yet; {advice}")
+            format!("pod {pod} gains {growth}{end}, which can be garbage that {runtime} hasn't collected yet")
         }
-        Judgment::Undecided => format!("pod {pod} gains {growth}{end}, which can be a leak or a warm-up; {advice}"),
+        Judgment::Undecided => format!("pod {pod} gains {growth}{end}, which can be a leak or a warm-up"),
         Judgment::Unmeasured => describe_gap(finding),
         Judgment::TooShort | Judgment::Clean => {
-            format!("no pod has enough samples of its {}; {advice}", resource.noun())
+            format!("no pod has enough samples of its {}", resource.noun())
         }
     }
 }
 
 /// Returns the sentence about memory that faults bring near its limit.
-fn describe_step(
-    Finding { inspection, series, judgment, trend, .. }: &Finding<'_>,
-    step: Step<'_>,
-    advice: &str,
-) -> String {
+fn describe_step(Finding { inspection, series, judgment, trend, .. }: &Finding<'_>, step: Step<'_>) -> String {
     let [amount, level, limit] = [step.amount, trend.level, series.limit.unwrap_or_default()].map(format::bytes);
     let (title, pod) = (step.title, &inspection.pod);
     let claim = format!(
@@ -94,18 +90,14 @@ fn describe_step(
     if *judgment == Judgment::Leak {
         return claim;
     }
-    format!("{claim}, which can be garbage that {} hasn't collected yet; {advice}", inspection.runtime.title())
+    format!("{claim}, which can be garbage that {} hasn't collected yet", inspection.runtime.title())
 }
 
 /// Returns the sentence about a resource that has too few samples for a known cause.
 pub(super) fn describe_gap(Finding { inspection, series, .. }: &Finding<'_>) -> String {
     let resource = &series.resource;
     let cause = series.gap.as_ref().map_or("", |gap| &gap.message);
-    format!(
-        "failed to measure the {} of pod {}: {cause}; to go without, add {resource} to podLeaks.ignore",
-        resource.noun(),
-        inspection.pod
-    )
+    format!("failed to measure the {} of pod {}: {cause}", resource.noun(), inspection.pod)
 }
 
 fn describe_site(Finding { inspection, series, site, .. }: &Finding<'_>) -> String {

@@ -26,8 +26,8 @@ use per_request::growth_per_request;
 use soak_api::{
     MetricName, RunState,
     checkpoint::{
-        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, MonitorStatus, Outcome,
-        ResidueEvidence, Residues, Resource, ResourceSeries, SmallestLeak,
+        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, MonitorStatus, NextStep,
+        Outcome, ResidueEvidence, Residues, Resource, ResourceSeries, SmallestLeak, Unmeasured,
     },
     format,
     spec::{criteria::Statistic, monitor::PodLeaksMonitor},
@@ -130,7 +130,9 @@ pub(crate) fn find_obstacle(monitor: &MonitorPlan, observation: &MonitorObservat
     let mut measured = Measured::new(monitor, &NOTHING_STORED, Some(observation))?;
     measured.inspections.retain(|inspection| inspection.all_series.iter().any(is_impossible));
     let findings = measured.findings();
-    findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.series)).map(describe_gap)
+    findings.iter().find(|it| it.judgment == Judgment::Unmeasured && is_impossible(it.series)).map(|finding| {
+        format!("{}; to go without, add {} to podLeaks.ignore", describe_gap(finding), finding.series.resource)
+    })
 }
 
 /// Returns the inspection with the worst leak before the first fault.
@@ -277,15 +279,15 @@ fn conclude_clean(
         return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
     }
     let longest = measured.longest_hours();
-    let mut gaps = describe_unjudged(&measured.inspections, measured.skipped_pods());
-    let success = [&[describe_success(findings, longest)], &gaps[..]].concat().join("; ");
+    let (unmeasured, skipped) = (find_unmeasured(&measured.inspections), measured.skipped_pods());
+    let mut gaps = Vec::from_iter((skipped > 0).then(|| format!("{skipped} more pods were not inspected")));
+    let missing: Vec<String> = unmeasured.iter().map(Unmeasured::describe).collect();
+    let success = [&[describe_success(findings, longest)], &missing[..], &gaps].concat().join("; ");
     let judged = measured.residues.judged.len();
     let (outcome, message) = match (&measured.fields.residues, unproven.first()) {
         (Some(_), _) if judged == 0 => (
             Outcome::Inconclusive,
-            format!(
-                "no fault was measured three times in one pod, which podLeaks.residues needs, so add cycles; {success}"
-            ),
+            format!("no fault was measured three times in one pod, so what the faults leave is unknown; {success}"),
         ),
         (_, Some(residue)) => (Outcome::Succeeded, format!("{success}; {}", residue.message)),
         (Some(_), None) => {
@@ -302,7 +304,9 @@ fn conclude_clean(
         (None, None) => (Outcome::Succeeded, success),
     };
     let (clean_hours, smallest_leak) = (Some(longest), measured.smallest_leak(findings));
-    evidence.leak = Some(Box::new(LeakEvidence { clean_hours, smallest_leak, gaps, ..LeakEvidence::default() }));
+    let next_step = (outcome == Outcome::Inconclusive).then_some(NextStep::RepeatFaults);
+    let leak = LeakEvidence { clean_hours, smallest_leak, gaps, unmeasured, next_step, ..LeakEvidence::default() };
+    evidence.leak = Some(Box::new(leak));
     (outcome, message, evidence)
 }
 
@@ -325,7 +329,12 @@ fn conclude_growth(
     if matches!(worst.judgment, Judgment::Undecided | Judgment::TooShort) {
         leak.hours_to_decide = advice::hours_to_decide(worst, findings);
     }
-    let message = describe(worst, leak.per_request, &advice::advise(worst, leak.hours_to_decide, run));
+    leak.next_step = match worst.judgment {
+        Judgment::Leak => None,
+        Judgment::Unmeasured => Some(NextStep::Ignore),
+        _ => Some(advice::advise(worst, leak.hours_to_decide, run)),
+    };
+    let message = describe(worst, leak.per_request);
     let evidence = Evidence {
         metric: MetricName::resource(measured.name, &worst.series.resource.to_string()).to_string(),
         statistic: Some(Statistic::GrowthPerHour),
@@ -363,15 +372,17 @@ fn describe_success(findings: &[Finding<'_>], hours: f64) -> String {
     format!("no leak of {} within {}", names.join(", "), format::forecast(hours))
 }
 
-/// Returns clauses about the resources and pods that were left out.
-fn describe_unjudged(inspections: &[&Inspection], skipped: usize) -> Vec<String> {
-    let gaps = inspections
-        .iter()
-        .flat_map(|inspection| &inspection.all_series)
-        .filter_map(|it| Some((&it.resource, it.gap.as_ref()?)));
-    let mut gaps: Vec<_> = gaps.collect::<BTreeMap<_, _>>().into_iter().collect();
-    gaps.dedup_by_key(|(_, gap)| &gap.message);
-    let missing =
-        gaps.into_iter().map(|(resource, gap)| format!("samples of {} are missing: {}", resource.noun(), gap.message));
-    missing.chain((skipped > 0).then(|| format!("{skipped} more pods were not inspected"))).collect()
+/// Returns the resources that lack samples, one for each reason.
+fn find_unmeasured(inspections: &[&Inspection]) -> Vec<Unmeasured> {
+    let mut by_resource = BTreeMap::new();
+    for inspection in inspections {
+        for ResourceSeries { resource, gap, .. } in &inspection.all_series {
+            let Some(gap) = gap else { continue };
+            let (runtime, cause, reason) = (inspection.runtime, gap.cause, gap.message.clone());
+            by_resource.insert(resource, Unmeasured { resource: resource.clone(), runtime, cause, reason });
+        }
+    }
+    let mut all: Vec<Unmeasured> = by_resource.into_values().collect();
+    all.dedup_by(|one, other| one.reason == other.reason);
+    all
 }

@@ -54,7 +54,9 @@ fn conclude_after(minutes: f64, fields: &Value, inspections: &[Inspection]) -> C
     let run = RunTime { started_at, first_cycle_at: DateTime::UNIX_EPOCH, now };
     let (monitor, stored) =
         (monitor(fields), MonitorStatus { inspections: inspections.to_vec(), ..MonitorStatus::default() });
-    conclude(&Measured::new(&monitor, &stored, None).unwrap(), &[load()], &run).status
+    let result = conclude(&Measured::new(&monitor, &stored, None).unwrap(), &[load()], &run);
+    let next_step = soak_findings::describe_next_step(&result).map(|fix| format!("; {fix}")).unwrap_or_default();
+    CheckStatus { message: format!("{}{next_step}", result.status.message), ..result.status }
 }
 
 #[track_caller]

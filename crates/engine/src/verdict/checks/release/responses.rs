@@ -129,12 +129,8 @@ pub(super) fn evaluate(
         names.unwrap_or_else(|| (format!("the phase {}", release.phase), release.old_phases.join(" and ")));
     let (outcome, message) = if !regressions.is_empty() {
         let changes = describe_all(regressions);
-        let (verb, fix) = if breaks_responses {
-            ("responds differently", "; if that is intended, accept it with --accept or in criteria.release")
-        } else {
-            ("is slower", "")
-        };
-        (Outcome::Failed, format!("{new} {verb} than {old}: {changes}{fix}"))
+        let verb = if breaks_responses { "responds differently" } else { "is slower" };
+        (Outcome::Failed, format!("{new} {verb} than {old}: {changes}"))
     } else if let Some(obstacle) = find_obstacle(&rows, proofs).or_else(|| scaling.map(str::to_owned)) {
         (Outcome::Inconclusive, obstacle)
     } else {

@@ -67,9 +67,7 @@ impl Pprof {
                 return Ok(());
             }
         }
-        Err(io::Error::other(
-            "the Go program serves no profiles; import net/http/pprof, and listen on a port of localhost",
-        ))
+        Err(io::Error::other("the Go program serves no profiles"))
     }
 
     pub(super) async fn goroutines<'a>(&self, ignore: &'a [String]) -> io::Result<Snapshot<'a>> {

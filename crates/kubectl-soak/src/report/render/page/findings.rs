@@ -149,7 +149,7 @@ fn draw_cycles(run: &RunRecords, sections: &[&CycleRecord], names: &[&str]) -> (
     let successful = run.cycles.iter().filter(|cycle| cycle.outcome == Outcome::Succeeded && last > 0);
     rows.extend(successful.min_by_key(|cycle| cycle.cycle.abs_diff(last)));
     rows.sort_by_key(|section| section.cycle);
-    ("Phases, with the faults below them".to_owned(), phases::draw_phases(&rows, names))
+    ("Course of the run, with the faults below it".to_owned(), phases::draw_phases(&rows, names))
 }
 
 fn failure_time(group: &FailureGroup, section: &CycleRecord) -> Option<DateTime<Utc>> {

@@ -18,9 +18,10 @@ use crate::report::{
     analyze::series::series,
     document::Report,
     records::RunRecords,
-    sentences::{format, notes::notes, verdict},
+    sentences::{TestResult, format, notes::notes, test_result, verdict_name},
 };
 use soak_api::{checkpoint::RunPhase, records::CycleRecord};
+use soak_findings::parts::{Mark, Part};
 
 /// Maximum number of groups of failures on the page.
 const MAX_GROUPS: usize = 40;
@@ -56,8 +57,8 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
         script => Value::from_safe_string(script),
         report => Value::from(Serde(report)),
         badge => if report.no_verdict { "void" } else { badge_class(report.verdict.phase) },
-        verdict => verdict::verdict(report),
-        not_tested => soak_api::records::describe_untested(&report.not_tested),
+        verdict => verdict_name(report),
+        test => test_result(report, run).map(describe_test),
         search => report.search(),
         when => format_period(report),
         significance => format::number(report.significance),
@@ -74,6 +75,19 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
         ..tables::all(report, run)
     })?;
     Ok(soak_api::text::without_colors(&page))
+}
+
+fn describe_test(TestResult { workload, parts, tally, command }: TestResult) -> Value {
+    let row = |Part { name, mark, result }| {
+        let class = match mark {
+            Mark::Ok => "good",
+            Mark::Failed => "bad",
+            Mark::Unclear => "warning",
+            Mark::Skipped => "",
+        };
+        context! { name, result, class, mark => mark.as_str() }
+    };
+    context! { workload, tally, command, parts => parts.into_iter().map(row).collect::<Vec<_>>() }
 }
 
 pub(super) fn badge_class(phase: RunPhase) -> &'static str {

@@ -12,7 +12,7 @@ use crate::report::{
     sentences::{
         comparison, drifts,
         format::{self, NONE},
-        verdict,
+        unresolved_alert,
     },
 };
 use soak_api::{
@@ -130,7 +130,7 @@ fn alert_rows(report: &Report) -> Vec<Value> {
 
 fn alert_row(report: &Report, alert: &AlertRecord) -> Value {
     let lasted = alert.resolved_at.map_or_else(
-        || verdict::unresolved_alert(report).to_owned(),
+        || unresolved_alert(report).to_owned(),
         |end| format::duration((end - alert.fired_at).as_seconds_f64().max(0.0)),
     );
     context! {

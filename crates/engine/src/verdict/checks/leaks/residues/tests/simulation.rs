@@ -396,7 +396,7 @@ fn without_search_only_residue_above_smallest_leak_fails() {
 fn ignored_resource_has_no_residue_and_two_cycles_prove_nothing() {
     let leaking = |cycles| Program::new(cycles).keeps(&Resource::Sockets, ABORT, |_| 30.0).soak(1);
     expect(&leaking(3).judge(&world(&json!({"residues": {}, "ignore": ["sockets"]}))), Outcome::Succeeded, &[]);
-    expect(&leaking(2).judge(&searching()), Outcome::Inconclusive, &["add cycles"]);
+    expect(&leaking(2).judge(&searching()), Outcome::Inconclusive, &["no fault was measured three times"]);
 }
 
 #[test]

@@ -22,6 +22,9 @@ pub fn headline(summary: &SummaryRecord, sections: &[&CycleRecord], all: &[Findi
     let (run, verdict) = (Run::new(summary, sections), &summary.verdict);
     let obstacle = gaps.first().filter(|gap| gap.kind.prevents_success());
     match (verdict.phase, &findings[..], obstacle) {
+        (RunPhase::Succeeded | RunPhase::Aborted, [], _) if summary.test.is_some() => {
+            sentence(&super::tally(summary, all))
+        }
         (RunPhase::Succeeded, ..) if summary.cycles.completed > 0 => describe_success(&run, findings.len(), &gaps),
         (RunPhase::Failed, [first, others @ ..], _) if is_explained_by_findings(summary) => {
             let mut clauses = vec![first.message.clone()];

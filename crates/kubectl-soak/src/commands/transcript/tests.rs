@@ -1,0 +1,115 @@
+//! Transcripts of real tests. `fixtures` has their records without the samples. To accept a change, set `SOAK_TEST_UPDATE=1`.
+
+use std::{env, fs, path::Path};
+
+use anstream::adapter::strip_str;
+use serde_json::{Value, json};
+
+use super::*;
+
+const FIXTURES: [&str; 6] = ["success", "two-findings", "no-dependencies", "gate", "inconclusive", "interrupt"];
+
+fn path(file: &str) -> std::path::PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/commands/transcript/fixtures").join(file)
+}
+
+fn read(name: &str) -> RunRecords {
+    let mut stored: Value = serde_json::from_slice(&fs::read(path(&format!("{name}.json"))).unwrap()).unwrap();
+    let [setup, cycles, summary] = ["setup", "cycles", "summary"].map(|field| stored[field].take());
+    RunRecords {
+        setup: serde_json::from_value(setup).unwrap(),
+        cycles: serde_json::from_value(cycles).unwrap(),
+        summary: serde_json::from_value(summary).unwrap(),
+        ..RunRecords::default()
+    }
+}
+
+fn plain(lines: impl IntoIterator<Item = String>) -> Vec<String> {
+    lines.into_iter().map(|line| strip_str(&line).to_string()).collect()
+}
+
+fn transcript(records: &RunRecords) -> Vec<String> {
+    let report = report::create_report(records, None);
+    plain(Transcript::default().finish(&report, records).into_iter().chain(closing_line(&report, records)))
+}
+
+#[test]
+fn transcripts_equal_their_snapshots() {
+    for name in FIXTURES {
+        let (text, file) = (transcript(&read(name)).join("\n") + "\n", path(&format!("{name}.txt")));
+        if env::var_os("SOAK_TEST_UPDATE").is_some() {
+            fs::write(&file, &text).unwrap();
+        }
+        assert!(text == fs::read_to_string(file).unwrap(), "{name}:\n{text}");
+    }
+}
+
+#[test]
+fn transcripts_are_short_and_have_no_word_of_engine() {
+    for name in FIXTURES {
+        let lines = transcript(&read(name));
+        for line in &lines {
+            // Histories rely on the IDs.
+            let text = line.split_once("]: ").map_or(&**line, |(_, text)| text);
+            let mut words =
+                text.split(|c: char| !c.is_alphanumeric()).map(|word| word.trim_end_matches('s').to_lowercase());
+            let is_plain = words.all(|word| !["cycle", "phase", "step", "check", "monitor", "calm"].contains(&&*word));
+            assert!(is_plain && line.chars().count() <= 200, "{name}: {line}");
+        }
+    }
+    // The command adds the names of the run and of the report, and a log gets up to three signs of life.
+    assert!(["success", "no-dependencies"].iter().all(|name| transcript(&read(name)).len() + 5 <= 20));
+}
+
+#[test]
+fn reports_start_with_same_table_and_name_command() {
+    let mut records = read("two-findings");
+    records.summary.as_mut().unwrap().test.as_mut().unwrap().command = Some("kubectl soak test deploy".into());
+    let report = report::create_report(&records, None);
+    let files = report::render_files(&report, &records, None).unwrap();
+    let file = |name: &str| &files.iter().find(|(own, _)| *own == name).unwrap().1;
+    let test = sentences::test_result(&report, &records).unwrap();
+    for text in [file("report.html"), file("report.md")] {
+        let first_finding = text.find("lients that abort leave").unwrap();
+        assert!(test.parts.iter().all(|part| text[..first_finding].contains(&part.result)));
+        assert!(text[..first_finding].contains(&test.tally));
+    }
+    assert!(file("report.html").contains("<pre>kubectl soak test ") && !file("report.html").contains("soak rerun"));
+}
+
+/// Returns the status of a test whose restart has ended.
+fn after_restart(lost_requests: u64) -> RunState {
+    let at = DateTime::<Utc>::UNIX_EPOCH;
+    let step = json!({"name": "restart", "state": "Succeeded", "startedAt": at, "finishedAt": at});
+    let phase = json!({"name": "restart", "attempt": 1, "firstStartedAt": at, "startedAt": at, "finishedAt": at, "steps": [step]});
+    let section = json!({"section": "Cycle", "cycle": 1, "startedAt": at, "deadline": at, "phases": [phase]});
+    let mut load = soak_api::checkpoint::LoadStatus::default();
+    load.totals.failures_by_phase.insert("restart".into(), lost_requests);
+    RunState {
+        phase: RunPhase::Running,
+        test_plan: Some(Box::default()),
+        current_section: serde_json::from_value(section).unwrap(),
+        loads: vec![load],
+        ..RunState::default()
+    }
+}
+
+/// Returns the lines of the first ten minutes with a status, each with its second.
+fn follow(status: &RunState, has_progress_line: bool) -> Vec<(i64, String)> {
+    let mut transcript = Transcript::new(has_progress_line);
+    let mut update = |second| plain(transcript.update(status, &[], DateTime::UNIX_EPOCH + TimeDelta::seconds(second)));
+    (0..600).flat_map(|second| update(second).into_iter().map(move |line| (second, line))).collect()
+}
+
+#[test]
+fn part_is_ok_once_and_only_if_no_finding_can_come_from_it() {
+    let line = "  ok       restart             new pods were ready in 1 s, and no request failed";
+    assert_eq!(follow(&after_restart(0), true), [(12, line.to_owned())]);
+    assert_eq!(follow(&after_restart(25), true), []);
+}
+
+#[test]
+fn log_gets_one_line_every_two_minutes() {
+    let seconds: Vec<i64> = follow(&after_restart(25), false).into_iter().map(|(second, _)| second).collect();
+    assert_eq!(seconds, [115, 230, 345, 460, 575]);
+}
