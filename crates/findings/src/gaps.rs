@@ -136,7 +136,7 @@ fn undecided(run: &Run<'_>, CheckResult { status, evidence }: &CheckResult) -> F
     Found::new(Finding { source, ..gap(FindingKind::Undecided, &status.name, message, fix) }, Rank::Check)
 }
 
-/// Returns the fix for the check of a `podLeaks` monitor in a run that is no test, if that check is inconclusive.
+/// Returns the fix for the check of a `podLeaks` monitor in a handwritten run, if that check is inconclusive.
 pub fn describe_next_step(check: &CheckResult) -> Option<String> {
     let leak = check.evidence.leak.as_ref()?;
     Some(advice::for_open_leak(leak.next_step?, leak.resource.as_ref(), crate::Reader::Run))

@@ -212,9 +212,12 @@ mod tests {
     fn each_option_in_fix_of_any_finding_or_gap_exists() {
         // All fixes are in these files.
         let sources = [include_str!("advice.rs"), include_str!("gaps.rs"), include_str!("parts/describe.rs")];
-        let texts = sources.into_iter().chain(WORDS.map(|(_, of_test)| of_test));
+        let sources_and_words = sources.into_iter().chain(WORDS.map(|(_, of_test)| of_test));
         let mut count = 0;
-        for word in texts.flat_map(|text| text.split([' ', '"', ',', ';', ')'])).filter(|word| word.starts_with("--")) {
+        for word in sources_and_words
+            .flat_map(|text| text.split([' ', '"', ',', ';', ')']))
+            .filter(|word| word.starts_with("--"))
+        {
             let is_of_other_program = ["--failed", "--max-old-space-size"].contains(&word);
             assert!(is_of_other_program || name_fields(word).starts_with("spec.test."), "{word}");
             count += 1;

@@ -145,7 +145,7 @@ impl<'a> Design<'a> {
             add(
                 "whether the responses come from this workload".into(),
                 format!("{address} also sends requests to pods such as {pod}"),
-                "give the workload a Service of its own",
+                "give the workload a separate Service",
             );
         }
         if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.workload.script) {
@@ -166,7 +166,7 @@ impl<'a> Design<'a> {
         parts
     }
 
-    /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so that is no gap.
+    /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so the verdict doesn't name it.
     pub(crate) fn left_out(&self) -> Vec<LeftOut> {
         let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.workload.can_read_usage);
         let detail = obstacle.map(|it| faults::without_inspector("leaks of the heap, sockets and threads", it));
@@ -214,7 +214,7 @@ pub fn short_name(workload: &str, suffix: Option<&str>) -> String {
     format!("{}{suffix}", name.trim_end_matches('-'))
 }
 
-/// Returns the requests, or else why there are none. The outer error says that the options need a port that the workload lacks.
+/// Returns the requests, or else why they are impossible. The outer error says that the options need a port that the workload lacks.
 fn choose_traffic(workload: &Workload, options: &TestOptions, name: &str) -> Result<Result<Traffic, String>, String> {
     Ok(match ports::choose(workload, options.port.as_deref(), options.has_paths(workload)) {
         Err(problem) if options.port.is_some() => return Err(format!("--port: {problem}")),

@@ -21,7 +21,7 @@ pub(crate) struct Fault {
     pub(crate) action: Action,
 }
 
-/// What a fault does.
+/// Effect of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Connections(ConnectionFault),
@@ -30,7 +30,7 @@ pub(crate) enum Action {
     Kill,
 }
 
-/// What a fault needs. All but the first also need a load, which shows the recovery.
+/// Requirement of a fault. All but the first also need a load, which shows the recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Need {
     Nothing,

@@ -63,7 +63,7 @@ pub enum Purpose {
     Test {
         /// End of the names of its objects, which makes them unique.
         suffix: Option<String>,
-        /// Name of its service account, unless it gets one of its own.
+        /// Name of its service account, unless the test creates one.
         service_account: Option<String>,
         /// Whether it is compared with earlier runs.
         has_baseline: bool,

@@ -45,7 +45,7 @@ impl OwnService {
         let selector = workload.pods.template.metadata.as_ref().and_then(|it| it.labels.clone()).unwrap_or_default();
         if let Some(pod) = workload.neighbors.iter().find(|pod| has_labels(pod, &selector)) {
             return Err(format!(
-                "the Service {} also sends requests to pod {}, which has all labels of {} {}, so the gate can't measure only the release; give its pods a label of their own",
+                "the Service {} also sends requests to pod {}, which has all labels of {} {}, so the gate can't measure only the release; give its pods a separate label",
                 port.service.name_any(),
                 pod.name_any(),
                 workload.kind,

@@ -1,4 +1,4 @@
-//! What the workers of a load need to start and to reach the service in a namespace with policies.
+//! Settings with which the workers of a load start and reach the service in a namespace with policies.
 
 use std::collections::BTreeMap;
 

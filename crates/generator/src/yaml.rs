@@ -1,4 +1,4 @@
-//! Manifests for people to read and edit. No library for YAML writes comments, or puts only short values on one line.
+//! Manifests that users read and edit. No library for YAML writes comments, or puts only short values on one line.
 
 use std::collections::BTreeMap;
 

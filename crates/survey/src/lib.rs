@@ -30,7 +30,7 @@ use soak_net::cluster::{client::PROXY_REQUEST, error::ApiFailure, pages::Pages};
 
 /// Maximum number of objects of one kind.
 const MAX_OBJECTS: usize = 5_000;
-/// Number of pods with the labels of the workload among which one of its own is looked for.
+/// Maximum number of pods that are read to find one that the workload owns.
 const MAX_LISTED: u32 = 50;
 /// Maximum number of the selectors of Services whose pods are read, and of the other pods that are kept for each.
 const MAX_SELECTORS: usize = 16;
@@ -49,7 +49,7 @@ pub enum SurveyError {
     Api(#[from] ApiFailure),
 }
 
-/// What the operator allows.
+/// Limits of the operator for faults.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub allows_ephemeral_network: bool,

@@ -32,7 +32,7 @@ const VALIDATION_DELAY: Duration = Duration::from_secs(3);
 
 /// Thing without which a run has no spec to execute.
 pub(super) enum Missing {
-    /// Its template, or the permission to read it.
+    /// The template of the run, or the permission to read it.
     Template(ObjectEvent),
     /// The plan of its test.
     Plan(Planning),

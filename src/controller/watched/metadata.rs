@@ -50,7 +50,7 @@ pub(super) struct ReadAnnotations {
 
 impl ReadAnnotations {
     /// Returns those with which `kubectl soak test` describes its run, unless they are too long.
-    fn of_test(self) -> Option<BTreeMap<String, String>> {
+    fn into_test_annotations(self) -> Option<BTreeMap<String, String>> {
         let all = [(label::TEST_COMMAND, self.test_command), (label::TEST_PLAN, self.test_plan)];
         let present = all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
         let kept: BTreeMap<_, _> = present.filter(|(_, text)| text.len() <= MAX_ANNOTATION).collect();
@@ -82,7 +82,7 @@ impl From<ReadMetadata> for ObjectMeta {
             creation_timestamp: read.creation_timestamp,
             deletion_timestamp: read.deletion_timestamp,
             finalizers: read.finalizers.map(shorten_finalizers),
-            annotations: read.annotations.of_test(),
+            annotations: read.annotations.into_test_annotations(),
             ..Self::default()
         }
     }

@@ -1,4 +1,4 @@
-//! What a careful repair shows about the cause of a missing recovery.
+//! Cause of a missing recovery, as a careful repair shows it.
 
 use std::collections::BTreeMap;
 

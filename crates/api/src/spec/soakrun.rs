@@ -349,7 +349,7 @@ pub struct SoakRunSpec {
 }
 
 impl SoakRunSpec {
-    /// Returns whether the operator executes another spec, to which it resolves this one when a run attempt starts.
+    /// Returns whether the operator executes another spec, to which it resolves this one at the start of each run attempt.
     pub const fn needs_resolution(&self) -> bool {
         self.template_ref.is_some() || self.test.is_some()
     }

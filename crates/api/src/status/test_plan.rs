@@ -1,4 +1,4 @@
-//! What the operator has planned for `spec.test`.
+//! Plan of a test, as the status shows it.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ pub struct LongerTest {
 
 impl TestPlan {
     /// Returns the plan of a run: that of the operator, or else the one that the plugin has put into an annotation.
-    pub fn of_run(planned: Option<Box<Self>>, annotations: &BTreeMap<String, String>) -> Option<Box<Self>> {
+    pub fn for_run(planned: Option<Box<Self>>, annotations: &BTreeMap<String, String>) -> Option<Box<Self>> {
         let read = |name: &str| annotations.get(name).filter(|text| text.len() <= MAX_ANNOTATION);
         let mut plan: Box<Self> = planned.or_else(|| serde_json::from_str(read(label::TEST_PLAN)?).ok())?;
         plan.command = read(label::TEST_COMMAND).map(|command| text::cut(command, MAX_COMMAND));

@@ -71,7 +71,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if status.attempt != attempt || !had_spec {
         let annotations = context.run.metadata.annotations.clone().unwrap_or_default();
         let planned = context.observations.test_plan.clone().or(status.test_plan.take());
-        status.test_plan = TestPlan::of_run(planned, &annotations);
+        status.test_plan = TestPlan::for_run(planned, &annotations);
         status.roles.clone_from(&plan.clusters.roles);
     }
     if status.attempt != attempt && attempt > 0 {

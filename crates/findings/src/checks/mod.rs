@@ -95,7 +95,7 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
     Found { finding, rank, role: if is_of_requests { Role::BadRequests(evidence.periods.clone()) } else { Role::None } }
 }
 
-/// Describes a check of a test that is over its limit, without the names of metrics and phases.
+/// Describes a check of a test that exceeds its limit, without the names of metrics and phases.
 pub(crate) fn describe_for_test(run: &Run<'_>, evidence: &Evidence) -> Option<String> {
     let exceeded = exceeded(evidence).filter(|_| run.is_test())?;
     let [value, max] = [exceeded.0, exceeded.1].map(|it| format::value(it, &evidence.unit));

@@ -45,8 +45,8 @@ impl Pattern {
         if text.starts_with('/') { Self::Path(text.to_owned()) } else { Self::Name(text.to_owned()) }
     }
 
-    pub(super) fn list(texts: &[String]) -> Vec<Self> {
-        texts.iter().map(|text| Self::new(text)).collect()
+    pub(super) fn list(items: &[String]) -> Vec<Self> {
+        items.iter().map(|text| Self::new(text)).collect()
     }
 }
 

@@ -78,7 +78,7 @@ fn gate_behind_shared_service_gets_its_own_and_plain_test_names_gap() {
         assert!(named(&generate(&apart, &gate()).0["spec"]["setup"], "service").is_null());
     }
     let twin = with_neighbor(&json!({"app": "shop", "canary": "true", "more": "1"}), "web");
-    assert!(refusal(&twin, &gate()).contains("a label of their own"));
+    assert!(refusal(&twin, &gate()).contains("a separate label"));
 }
 
 #[test]

@@ -363,7 +363,7 @@ pub(super) struct InitOptions {
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub(super) schedule: Option<String>,
-    /// Print a few lines with `spec.test`, which the operator plans anew for each run. It has the defaults of the command test.
+    /// Print a few lines with `spec.test`, which the operator plans again for each run. It has the defaults of the command test.
     #[arg(long)]
     pub(super) short: bool,
 }

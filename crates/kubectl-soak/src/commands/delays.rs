@@ -1,4 +1,4 @@
-//! What a test is waiting for: another test, a permission, or a pod that the cluster can't start.
+//! Causes for which a test waits: another test, a permission, or a pod that the cluster can't start.
 
 use std::time::Duration;
 

@@ -15,9 +15,9 @@ const OPENAPI_KEY: &str = "openapi.json";
 /// Place from which the operator gets an OpenAPI spec that the service returns.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Source {
-    /// It asks the service in each run, and so follows its changes.
+    /// The operator asks the service in each run, and so follows its changes.
     Service,
-    /// It reads a copy, which the plugin can reduce if it is large.
+    /// The operator reads a copy, which the plugin can reduce if it is large.
     Copy,
 }
 

@@ -25,7 +25,7 @@ use soak_findings::parts::{self, Mark, Part};
 
 /// Time after the end of a part in which a crash or a failed request still belongs to it.
 const AFTERMATH: TimeDelta = TimeDelta::seconds(12);
-/// Longest silence in a log. CI systems and their users take a longer one for a hang.
+/// Maximum time without a line in a log. CI systems and their users take a longer one for a hang.
 const MAX_SILENCE: TimeDelta = TimeDelta::seconds(115);
 /// Maximum number of different delays that are printed.
 const MAX_DELAYS: usize = 20;
@@ -98,7 +98,7 @@ impl Transcript {
         (self.printed.insert(name.clone(), *mark) != Some(*mark)).then(|| row(style, mark.as_str(), name, result))
     }
 
-    /// Returns the remaining parts, the operations of a release, and the findings. A run that is no test has only the findings.
+    /// Returns the remaining parts, the operations of a release, and the findings. A handwritten run has only the findings.
     pub(super) fn finish(&mut self, report: &Report, records: &RunRecords) -> Vec<String> {
         let test = sentences::test_result(report, records);
         let mut lines: Vec<String> = test.iter().flat_map(|test| &test.parts).filter_map(|it| self.add(it)).collect();

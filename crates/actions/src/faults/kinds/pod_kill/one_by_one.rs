@@ -1,4 +1,4 @@
-//! Replaces pods so that at most one that serves is away. The engine requests one journal entry at a time, in the order of [`sort`].
+//! Replaces pods so that at most one that serves is missing. The engine requests one journal entry at a time, in the order of [`sort`].
 
 use chrono::{DurationRound, TimeDelta};
 use kube::{
