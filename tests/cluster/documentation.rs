@@ -57,7 +57,7 @@ async fn manifests_in_documentation_and_examples_are_valid() {
             if let Ok(run) = SoakRun::deserialize(&object)
                 && kind == "soakrun"
                 && run.spec.template_ref.is_none()
-                && let Err(error) = Plan::parse(&run.spec)
+                && let Err(error) = Plan::check(&run.spec)
             {
                 errors.push(format!("{name}: {error}"));
             }

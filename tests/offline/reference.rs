@@ -38,6 +38,7 @@ fn problem(crds: &[Value], name: &str, example: Value) -> Option<String> {
             spec[field] = example[field].clone();
             spec
         }
+        "spec.test" => json!({"serviceAccountName": "soak-test", "test": example["test"]}),
         _ if kind == "soaksearch" => json!({path.trim_start_matches("spec."): example}),
         "spec.phases.steps" => steps(example["steps"].clone()),
         _ if path.starts_with("spec.phases.steps.") => steps(example),
@@ -53,7 +54,7 @@ fn problem(crds: &[Value], name: &str, example: Value) -> Option<String> {
     match kind {
         "soakrun" => {
             // Parameters, clusters, roles, monitors and the object store belong to the example of the whole run.
-            if path != "spec" {
+            if path != "spec" && path != "spec.test" {
                 spec["parameters"] = json!([{"name": "services", "value": "web,api"}]);
                 if spec["monitors"].is_null() {
                     spec["monitors"] = json!([{"name": "web", "http": {"url": "http://shop.shop.svc"}}]);
@@ -63,7 +64,7 @@ fn problem(crds: &[Value], name: &str, example: Value) -> Option<String> {
                 spec["results"] = json!({"objectStore": {"url": "s3://soak-results/switchover"}});
             }
             match serde_json::from_value::<SoakRunSpec>(spec) {
-                Ok(spec) => Plan::parse(&spec).err().map(|error| error.to_string()),
+                Ok(spec) => Plan::check(&spec).err().map(|error| error.to_string()),
                 Err(error) => Some(error.to_string()),
             }
         }

@@ -14,7 +14,7 @@ fn active_runs_of_earlier_versions_continue() {
     let releases = Release::all().into_iter().map(|release| release.path("active/soakrun.yaml"));
     for file in builds.map(|file| file.unwrap().path()).chain(releases) {
         let run: Value = serde_yaml_ng::from_str(&fs::read_to_string(file).unwrap()).unwrap();
-        let run: SoakRun = serde_json::from_value(run).unwrap();
+        let run: SoakRun = serde_json::from_value(run.pointer("/items/0").unwrap_or(&run).clone()).unwrap();
         let (plan, before) = (Plan::parse(&run.spec).unwrap(), run.status.as_ref().unwrap());
         assert_eq!(before.checkpoint_error, None, "new fields of the state need `serde(default)`");
         assert_eq!(
