@@ -29,7 +29,7 @@ const AFTERMATH: TimeDelta = TimeDelta::seconds(12);
 const MAX_SILENCE: TimeDelta = TimeDelta::seconds(115);
 /// Maximum number of different delays that are printed.
 const MAX_DELAYS: usize = 20;
-/// Maximum length of the result in a row, in bytes.
+/// Maximum length of the result in a row and of a cell of a table, in bytes.
 const MAX_RESULT: usize = 168;
 
 /// Lines that a command has printed about a test.
@@ -129,7 +129,8 @@ fn describe_operations(report: &Report) -> Vec<String> {
     }
     let titles =
         ["operation"].into_iter().chain(table.columns.iter().map(|title| &**title)).map(str::to_owned).collect();
-    let rows = table.rows.into_iter().map(|row| [vec![row.name], row.cells].concat());
+    let cut = |cells: Vec<String>| cells.iter().map(|cell| text::cut(cell, MAX_RESULT)).collect();
+    let rows = table.rows.into_iter().map(|row| cut([vec![row.name], row.cells].concat()));
     let rows: Vec<Vec<String>> = [titles].into_iter().chain(rows).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let line = |row: &Vec<String>| {
