@@ -42,7 +42,7 @@ async fn store(namespace: &Namespace, name: &str, text: &str) -> Value {
 #[tokio::test]
 async fn test_reads_nothing_that_its_account_cannot() {
     let namespace = namespace_with_shop().await;
-    let _operator = Operator::start(&namespace);
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
     let document = store(&namespace, "private", "openapi: 3.0.0\npaths: {/secret-path: {get: {}}}").await;
     let assert_denied = |status: RunState, resource: &str| {
         assert!(status.reason == Reason::PermissionDenied && status.message.contains(resource), "{}", status.message);
@@ -67,7 +67,7 @@ async fn test_reads_nothing_that_its_account_cannot() {
 async fn oversized_openapi_spec_is_refused_and_next_test_is_planned() {
     let namespace = namespace_with_shop().await;
     allow_reading(&namespace, &["deployments", "services", "pods", "poddisruptionbudgets", "configmaps"]).await;
-    let _operator = Operator::start(&namespace);
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
     let aliases: Vec<String> = (1..30).map(|it| format!("a{it}: &a{it} [*a{0}, *a{0}]", it - 1)).collect();
     let parameters: Vec<Value> = (0..5_000).map(|it| json!({"name": format!("p{it}"), "in": "query"})).collect();
     let paths: Value = (0..20_000).map(|it| (format!("/p{it}"), json!({"$ref": "#/item"}))).collect();

@@ -23,7 +23,7 @@ async fn namespace_with_shop() -> Namespace {
 }
 
 fn start_operator(namespace: &Namespace) -> Operator {
-    Operator::start_with(namespace, &["--helper-image", &operator_image()])
+    Operator::start_in_namespace(namespace, "soak-system", &["--helper-image", &operator_image()])
 }
 
 fn test_with(fields: &Value) -> Value {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 /// Fields whose strings can change.
-const WORDING: [&str; 5] = ["cause", "generatedBy", "message", "summary", "version"];
+const WORDING: [&str; 7] = ["cause", "fix", "generatedBy", "message", "skip", "summary", "version"];
 /// Fields with estimates, whose values can change.
 const STATISTICS: [&str; 5] = ["drift", "lower", "outliers", "significance", "upper"];
 /// Bounds of intervals, which are absent if there are too few samples.
