@@ -2219,6 +2219,17 @@ spec:
                     - WhenSettled
                     - Sequential
                     type: string
+                  failOnWarnings:
+                    description: Whether warnings are errors, which fail the run.
+                    type: boolean
+                  ignore:
+                    description: IDs of the warnings and of the findings about readiness probes that are accepted. The part before the slash stands for all of a kind.
+                    items:
+                      maxLength: 160
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
                   minSuccessRate:
                     description: Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must succeed.
                     maxLength: 12
@@ -10835,7 +10846,7 @@ spec:
                     nullable: true
                     type: string
                   duration:
-                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to 8m, which all faults need, and to about 10m with a new image.
+                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
                     maxLength: 32
                     nullable: true
                     type: string
@@ -10850,8 +10861,11 @@ spec:
                   failFast:
                     description: Whether the test ends at its first finding.
                     type: boolean
+                  failOnWarnings:
+                    description: Whether warnings are errors, which fail the test.
+                    type: boolean
                   faults:
-                    description: 'Faults: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
+                    description: 'Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
                     items:
                       maxLength: 40
                       type: string
@@ -10891,7 +10905,7 @@ spec:
                     maxItems: 16
                     type: array
                   ignore:
-                    description: Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies. With cpu, a container may stay busy without requests.
+                    description: Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies. With cpu, a container may stay busy without requests. The ID of a warning silences it.
                     items:
                       maxLength: 160
                       minLength: 1
@@ -11395,7 +11409,7 @@ spec:
               findings:
                 description: Up to 12 findings and gaps, the most important one first.
                 items:
-                  description: A finding or a gap.
+                  description: A finding, a warning or a gap.
                   properties:
                     during:
                       description: Fault or phase of the first occurrence.
@@ -11585,10 +11599,14 @@ spec:
                     - factor
                     type: object
                   notes:
-                    description: Weaknesses of the workload, and risks of the test.
+                    description: Risks and limits of the test.
                     items:
                       type: string
                     type: array
+                  outageTime:
+                    description: Part of that time in which single dependencies are down.
+                    nullable: true
+                    type: string
                   rate:
                     description: Number of requests per second. Unset for a script.
                     minimum: 0.0
@@ -11613,6 +11631,13 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  suspects:
+                    additionalProperties:
+                      items:
+                        type: string
+                      type: array
+                    description: Settings of the workload that can explain failed requests, by the part of the test.
+                    type: object
                   workloadRef:
                     description: Workload that is tested.
                     properties:
@@ -11746,6 +11771,46 @@ spec:
               validated:
                 description: Deprecated.
                 x-kubernetes-preserve-unknown-fields: true
+              warnings:
+                description: Up to 12 warnings, which don't change the verdict.
+                items:
+                  description: A finding, a warning or a gap.
+                  properties:
+                    during:
+                      description: Fault or phase of the first occurrence.
+                      nullable: true
+                      type: string
+                    firstAt:
+                      description: Time of the first occurrence.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    fix:
+                      description: Change that removes it.
+                      type: string
+                    gap:
+                      description: Whether the run couldn't test this.
+                      type: boolean
+                    id:
+                      description: Name that is the same in the next run.
+                      type: string
+                    kind:
+                      description: Kind, such as `Leak`.
+                      type: string
+                    message:
+                      description: Claim with its figures.
+                      type: string
+                    skip:
+                      description: Way to allow it.
+                      nullable: true
+                      type: string
+                  required:
+                  - fix
+                  - id
+                  - kind
+                  - message
+                  type: object
+                type: array
             type: object
             x-kubernetes-map-type: atomic
         required:

@@ -39,6 +39,7 @@ fn status() -> RunState {
         last_outputs: [("p99Millis".to_owned(), 12.5)].into(),
         checks: Some(Box::new(ChecksState { results: vec![check], ..ChecksState::default() })),
         findings: [FindingKind::Leak, FindingKind::NotTested].map(|kind| Finding { kind, ..Finding::default() }).into(),
+        warnings: vec![Finding { kind: FindingKind::GrowingQueue, ..Finding::default() }],
         alerts: Some(Alerts { items: vec![alert], ..Alerts::default() }),
         loads: vec![LoadStatus { name: "shop".into(), ..LoadStatus::default() }],
         test_plan: Some(Box::default()),

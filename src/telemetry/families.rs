@@ -52,6 +52,9 @@ families! { FOR_RUNS:
         "Time at which a run with spec.test finished, in seconds since 1970. The labels contain its workload and its final phase.";
     TEST_FINDING = GAUGE "soak_test_finding" ["workload", "finding"]
         "Always 1. The labels contain the workload of a finished run with spec.test, and the ID of one of its findings.";
+    TEST_WARNING = GAUGE "soak_test_warning" ["workload", "warning"]
+        "Always 1. The labels contain the workload of a finished run with spec.test, and the ID of one of its warnings.";
+    WARNINGS = GAUGE "soak_warnings" ["kind"] "Number of warnings of a run by their kind, among the 12 in its status.";
     FINDINGS = GAUGE "soak_findings" ["kind"] "Number of findings of a run by their kind, among the 12 entries of its status.";
     GAPS = GAUGE "soak_gaps" ["kind"] "Number of gaps of a run by their kind, among the 12 entries of its status.";
     CHECK_OUTCOME = GAUGE "soak_check_outcome" ["check", "outcome"] "Always 1. The label contains the latest outcome of a check.";

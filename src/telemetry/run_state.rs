@@ -11,7 +11,7 @@ use soak_api::{
     Reason, RunState,
     checkpoint::RunPhase,
     checkpoint::{AlertState, Alerts, CheckResult, LoadStatus, Outcome},
-    findings::Finding,
+    findings::{Finding, FindingKind},
     spec::monitor::Severity,
     unit::{Dimension, Unit},
 };
@@ -78,7 +78,12 @@ impl RunView<'_> {
         // A check and a coverage condition can have the same name.
         let checks: BTreeMap<_, _> = status.check_results().iter().rev().map(|it| (&it.status.name, it)).collect();
         let checks = checks.into_values().flat_map(check);
-        findings(&status.findings)
+        let family_of = |kind: FindingKind| if kind.is_gap() { families::GAPS } else { families::FINDINGS };
+        count_kinds(&status.findings)
+            .map(|(kind, count)| family_of(kind).sample(&[kind.as_str()], count))
+            .chain(
+                count_kinds(&status.warnings).map(|(kind, count)| families::WARNINGS.sample(&[kind.as_str()], count)),
+            )
             .chain(checks)
             .chain(status.alerts.iter().flat_map(alerts))
             .chain(faults)
@@ -94,18 +99,19 @@ fn test(status: &RunState) -> Vec<Sample> {
     let workload = plan.workload_ref.to_string();
     let findings = status.findings.iter().filter(|finding| !finding.kind.is_gap());
     let findings = findings.map(|finding| families::TEST_FINDING.sample(&[&workload, &finding.id], 1.0));
-    findings.chain([families::TEST.sample(&[&workload, status.phase.as_str()], timestamp(at))]).collect()
+    let warnings = status.warnings.iter().map(|warning| families::TEST_WARNING.sample(&[&workload, &warning.id], 1.0));
+    findings
+        .chain(warnings)
+        .chain([families::TEST.sample(&[&workload, status.phase.as_str()], timestamp(at))])
+        .collect()
 }
 
-fn findings(all: &[Finding]) -> impl Iterator<Item = Sample> {
+fn count_kinds(all: &[Finding]) -> impl Iterator<Item = (FindingKind, f64)> {
     let mut counts = BTreeMap::<_, f64>::new();
     for finding in all {
         *counts.entry(finding.kind).or_default() += 1.0;
     }
-    counts.into_iter().map(|(kind, count)| {
-        let family = if kind.is_gap() { families::GAPS } else { families::FINDINGS };
-        family.sample(&[kind.as_str()], count)
-    })
+    counts.into_iter()
 }
 
 fn check(CheckResult { status, evidence }: &CheckResult) -> impl Iterator<Item = Sample> {

@@ -20,7 +20,7 @@ use soak_findings::words;
 use soak_plan::{
     Plan,
     run::{
-        PhasePlan, RepairRole, StepPlan, Trouble,
+        LoadRecovery, PhasePlan, RepairRole, StepPlan, Trouble,
         classify::{is_infrastructure, is_interruption},
     },
 };
@@ -248,6 +248,8 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
         let is_expected = match status.tested_faults.get(&name) {
             Some(1..) => continue,
             Some(0) => true,
+            // A spec has an outage for more dependencies than most services have.
+            None if step.load_recovery.as_ref().is_some_and(LoadRecovery::is_outage) => continue,
             None => is_unconditional(plan, phase, step),
         };
         untested.push(UntestedFault { name, is_required: is_expected && !is_optional });

@@ -8,7 +8,7 @@ use soak_analysis::load::cause;
 use soak_api::{
     MetricName, Reason, RequestFigure,
     checkpoint::{Cause, CheckResult, GapCause, NextStep, ResidueEvidence, Resource, Runtime, Unmeasured},
-    findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RestartCause},
+    findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RequestEffect, RestartCause},
     format,
     spec::criteria::Statistic,
 };
@@ -33,6 +33,7 @@ pub(crate) const UNPROVEN: &str = "repeat only this fault in a longer run, and w
 pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its growth in a longer run";
 pub(crate) const NO_PEERS: &str = "nothing, if they need none; otherwise, send a request that needs one";
 pub(crate) const NO_EFFECT: &str = "send a request that needs the dependency, with --path";
+pub(crate) const MORE_OUTAGES: &str = "use --duration 1h or more, in which eight dependencies fail alone";
 pub(crate) const SHORTFALL: &str = "remove the reason, because the recovery from this fault is untested";
 pub(crate) const REJECTED: &str =
     "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
@@ -58,7 +59,8 @@ pub(crate) fn for_reason(reason: &Reason) -> String {
     describe_fix(reason).unwrap_or_else(|| "read the logs of that time with kubectl soak logs --failed".into())
 }
 
-pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice {
+/// Returns the advice for an incident. If its fault is an outage, `requests` says what has happened to them.
+pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests: Option<RequestEffect>) -> Advice {
     let own = match incident.source.clone() {
         Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(Allow::Line { monitor }),
         Cause::Alert { monitor, alert } => Some(Allow::Alert { monitor, alert }),
@@ -71,7 +73,7 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice
             (OVERLOAD.into(), of_fault(Allow::Fault))
         }
         IncidentKind::NoRecovery => (for_recovery(fault), of_fault(Allow::SlowRecovery)),
-        IncidentKind::Restart(cause) => (for_restart(cause, fault), of_fault(Allow::Fault)),
+        IncidentKind::Restart(cause) => (for_restart(cause, fault, requests), of_fault(Allow::Fault)),
         IncidentKind::LogMatch => (LOG_MATCH.into(), own),
         IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own),
         IncidentKind::Step => (for_reason(&incident.reason), own),
@@ -81,16 +83,28 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>) -> Advice
 
 const LOG_MATCH: &str = "fix the error that the line reports; kubectl soak logs --failed shows the lines around it";
 
+pub(crate) fn for_dead_connections(fault: &Fault) -> String {
+    let peers = words::peers(fault);
+    let settings = if peers.contains(":5432") {
+        ", as with tcp_user_timeout of libpq, socketTimeout of JDBC, or query_timeout of node-postgres"
+    } else {
+        ""
+    };
+    format!(
+        "let the drivers for {peers} close a connection that doesn't respond: set a socket or query timeout, or TCP_USER_TIMEOUT{settings}"
+    )
+}
+
 fn for_recovery(fault: Option<&Fault>) -> String {
     let peers = fault.map(words::peers).unwrap_or_default();
     match fault.and_then(|fault| fault.behavior) {
-        Some(FaultBehavior::DeadConnections) => format!(
-            "let the drivers for {peers} close a connection that doesn't respond: set a socket or query timeout, or TCP_USER_TIMEOUT"
-        ),
+        Some(FaultBehavior::DeadConnections) => fault.map(for_dead_connections).unwrap_or_default(),
         Some(FaultBehavior::Stall) => {
             format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
         }
-        Some(FaultBehavior::Reset) => format!("let the drivers for {peers} drop broken connections, and connect again"),
+        Some(FaultBehavior::Reset | FaultBehavior::Outage) => {
+            format!("let the drivers for {peers} drop broken connections, and connect again")
+        }
         Some(FaultBehavior::Burst) => {
             "limit the queue of requests, and release each slot of a pool on errors too".into()
         }
@@ -102,9 +116,23 @@ fn for_recovery(fault: Option<&Fault>) -> String {
     }
 }
 
-fn for_restart(cause: RestartCause, fault: Option<&Fault>) -> String {
+fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<RequestEffect>) -> String {
     let peers = fault.and_then(|fault| fault.peers.as_ref().map(|_| words::peers(fault)));
+    let has = |behavior| fault.filter(|fault| fault.behavior == Some(behavior));
     match (cause, peers) {
+        // The kill has freed the pod, and a more tolerant probe would make the outage longer.
+        (RestartCause::LivenessProbe, _) if let Some(fault) = has(FaultBehavior::DeadConnections) => {
+            for_dead_connections(fault)
+        }
+        (RestartCause::LivenessProbe, Some(peers)) if requests == Some(RequestEffect::Hang) => format!(
+            "let calls to {peers} fail within a few seconds, also while they wait for a pool, so that they can't occupy all workers; or use a tcpSocket probe"
+        ),
+        (RestartCause::LivenessProbe, Some(peers)) if has(FaultBehavior::Outage).is_some() => {
+            format!("don't let the liveness probe depend on {peers}; probe a path that needs no dependency")
+        }
+        (RestartCause::MemoryLimit | RestartCause::HeapLimit, Some(peers)) if has(FaultBehavior::Outage).is_some() => {
+            format!("limit the queue of what waits for {peers}, and drop or reject the rest")
+        }
         (RestartCause::LivenessProbe, Some(peers)) => format!(
             "don't let the liveness probe wait for {peers}, or for workers that do: use a tcpSocket probe, or serve it from a separate thread"
         ),
@@ -237,7 +265,7 @@ pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {
         Some(FaultBehavior::UnknownPaths) => {
             "keep nothing for each path, such as a label of a metric; a cache needs a limit".into()
         }
-        Some(FaultBehavior::Stall | FaultBehavior::Reset | FaultBehavior::DeadConnections) => {
+        Some(FaultBehavior::Stall | FaultBehavior::Reset | FaultBehavior::DeadConnections | FaultBehavior::Outage) => {
             format!("when a call to {} fails, release its {held}; a newer driver may do that", words::peers(fault))
         }
         None => format!("release the {held} on the path that handles this fault"),

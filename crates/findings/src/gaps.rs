@@ -3,6 +3,7 @@
 use crate::{
     Found, Rank, Role, Run, advice,
     checks::{MAX_CHECKS, describe_for_test, residues},
+    dependencies,
     words::{self, counted},
 };
 use soak_analysis::load::{MAX_NAMES, OTHER, SCRIPT};
@@ -24,6 +25,7 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
         found.extend(checks.iter().flat_map(|check| leak_gaps(run, check)));
     }
     found.extend(shortfalls(run));
+    found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     found.extend(rejected_requests(run));
     if run.summary.incidents.is_none() {
         found.extend(run.summary.not_tested.iter().map(|part| Found::new(words::not_tested(part), Rank::Check)));
@@ -166,8 +168,9 @@ fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
 /// Returns a gap for the faults that have done less than their specs say. Those with the same reason share one.
 fn shortfalls(run: &Run<'_>) -> Vec<Found> {
     let mut groups: Vec<Vec<&FaultResult>> = Vec::new();
-    // The table of a test says that the service calls nothing.
-    let is_gap = |result: &&FaultResult| result.shortfall.is_some() && !(run.is_test() && has_no_peers(result));
+    // The table of a test says that the service calls nothing, and the gap of an outage names its dependency.
+    let is_named = |it: &FaultResult| run.is_test() && has_no_peers(it) || it.outage.is_some();
+    let is_gap = |result: &&FaultResult| result.shortfall.is_some() && !is_named(result);
     for result in run.incidents.faults.iter().filter(is_gap) {
         let is_same = |it: &FaultResult| {
             if has_no_peers(it) {

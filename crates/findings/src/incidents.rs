@@ -6,7 +6,9 @@ use crate::older;
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure, Outcome, OutputValue, SectionKind, TimeRange},
-    findings::{Diagnosis, Fault, FaultResult, Incident, IncidentKind, Incidents, Restart, RestartCause},
+    findings::{
+        Dependency, Diagnosis, Fault, FaultResult, Incident, IncidentKind, Incidents, Outage, Restart, RestartCause,
+    },
     records::{AlertRecord, CycleRecord, PhaseRecord, StepRecord},
     spec::{
         monitor::{AlertPolicy, MonitorKind},
@@ -17,6 +19,8 @@ use soak_api::{
 
 const MAX_FAILURES: usize = 24;
 const MAX_FAULTS: usize = 32;
+const MAX_DEPENDENCIES: usize = 16;
+const MAX_NAME: usize = 80;
 const MAX_PERIODS: usize = 16;
 const MAX_PODS: usize = 8;
 /// Time before the end of a container in which its pod can already fail: the probes and the grace period.
@@ -32,9 +36,7 @@ pub fn add_section(incidents: &mut Incidents, record: &CycleRecord) {
         incidents.cycles = incidents.cycles.saturating_add(1);
         incidents.failed_cycles = incidents.failed_cycles.saturating_add((record.outcome == Outcome::Failed).into());
     }
-    for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()) {
-        add_fault(&mut incidents.faults, record, phase, step);
-    }
+    add_faults(incidents, record);
     let is_excused =
         record.failure.as_ref().is_some_and(|it| matches!(it.reason, Reason::BusyNode | Reason::OutsideCause));
     if record.outcome != Outcome::Failed && !is_excused {
@@ -44,6 +46,27 @@ pub fn add_section(incidents: &mut Incidents, record: &CycleRecord) {
     section.add_restarts();
     section.add_alerts();
     section.add_steps();
+}
+
+/// Adds only the faults of a section, and the dependencies that they have found.
+pub fn add_faults(incidents: &mut Incidents, record: &CycleRecord) {
+    for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()) {
+        add_fault(&mut incidents.faults, record, phase, step);
+        for new in Dependency::read(&step.outputs) {
+            let has_room = incidents.dependencies.len() < MAX_DEPENDENCIES;
+            match incidents.dependencies.iter_mut().find(|known| known.name == new.name) {
+                Some(known) => known.connections = known.connections.max(new.connections),
+                None if has_room => incidents.dependencies.push(shorten(new)),
+                None => {}
+            }
+        }
+    }
+}
+
+/// Limits the name of a dependency. Any pod can write the outputs of its step.
+fn shorten(mut dependency: Dependency) -> Dependency {
+    dependency.name = text::cut(&dependency.name, MAX_NAME);
+    dependency
 }
 
 /// Returns the fault of a step. Its name stands for its behavior until the engine sets that from the spec.
@@ -73,6 +96,15 @@ fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseReco
     };
     result.times = result.times.saturating_add(1);
     result.fault.peers = result.fault.peers.take().or_else(|| text_output(step, InjectStep::PEERS));
+    if let Some(outage) = Outage::read(&step.outputs).filter(|_| result.outage.is_none()) {
+        // A dependency that the pods call rarely can have no traffic before its outage.
+        let named = result.fault.peers.clone().map(|name| Dependency { name, ..Dependency::default() });
+        result.dependency = Dependency::read(&step.outputs).into_iter().next().or(named).map(shorten);
+        result.outage = Some(outage);
+    }
+    if let Some(OutputValue::Integer(count)) = step.outputs.get(InjectStep::HUNG_CONNECTIONS) {
+        result.hung_connections = result.hung_connections.max(Some(count.unsigned_abs()));
+    }
     if let Some(shortfall) = text_output(step, InjectStep::SHORTFALL) {
         (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), Some(shortfall));
     } else if let Some(seconds) = step.outputs.get(InjectStep::LOAD_RECOVERY).and_then(OutputValue::as_number) {
@@ -116,7 +148,7 @@ impl<'a> Section<'a> {
             } else {
                 monitor.restarts.clone()
             };
-            for Restart { pod, at, cause, exit_code, is_node_busy, seen_at: _ } in restarts {
+            for Restart { pod, at, killed_at, cause, exit_code, is_node_busy, seen_at: _ } in restarts {
                 let is_about = |alert: &&AlertRecord| {
                     let is_near = alert.since - at <= RESTART_ALERT && alert.resolved_at.is_none_or(|end| at <= end);
                     alert.monitor == monitor.name && alert.subject == pod && is_near
@@ -128,7 +160,7 @@ impl<'a> Section<'a> {
                     reason: Reason::AlertFiring,
                     exit_code: Some(exit_code),
                     is_node_busy,
-                    fault: self.find_fault(at),
+                    fault: self.find_fault(killed_at.unwrap_or(at)),
                     pods: vec![pod],
                     ..Incident::default()
                 };

@@ -2,6 +2,7 @@
 //!
 //! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
 //! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
+//! `rules` has the errors and warnings about faults from which the service recovers, and [`dependencies`] their table.
 //! `reader` words the advice for the author of the run. [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
 //!
 //! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
@@ -10,11 +11,13 @@ mod advice;
 mod causes;
 mod checks;
 pub mod circumstances;
+pub mod dependencies;
 mod gaps;
 mod incidents;
 mod older;
 pub mod parts;
 mod reader;
+mod rules;
 mod sections;
 pub mod verdict;
 pub mod words;
@@ -25,6 +28,7 @@ mod tests;
 use std::borrow::Cow;
 
 use reader::{Allow, Reader};
+use rules::Level;
 use soak_api::{
     MetricName, Reason,
     checkpoint::{Cause, Resource, RunPhase, TimeRange},
@@ -35,7 +39,8 @@ use soak_api::{
 
 pub use advice::{REPEAT, describe_fix};
 pub use gaps::{describe_next_step, excuse, find_missing_parts};
-pub use incidents::add_section;
+pub use incidents::{add_faults, add_section};
+pub use rules::is_of_rule;
 
 /// Maximum number of findings and gaps.
 const MAX_FINDINGS: usize = 64;
@@ -55,16 +60,24 @@ pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> 
     let from_spec = run.incidents.from_spec.iter().filter(|finding| left_out.iter().all(|it| it.id != finding.id));
     let from_spec = from_spec.chain(&left_out).map(|finding| Found::new(finding.clone(), Rank::Check));
     let mut all: Vec<Found> = sections::find(&run).chain(checks::find(&run)).chain(from_spec).collect();
+    all.extend(rules::find(&run, Level::Error).into_iter().map(|finding| Found::new(finding, Rank::Cycle)));
     all.extend(gaps::find(&run));
     all.extend(explain_ending(&run, &all));
-    if run.is_test() {
+    if let Some(plan) = run.reader.test() {
         gaps::simplify(&run, &mut all);
+        causes::add_suspects(plan, &mut all);
     }
     all.sort_by_key(|found| {
         let Finding { kind, first_at, .. } = found.finding;
         if kind.is_gap() { (Some(kind), Rank::Check, None) } else { (None, found.rank, first_at) }
     });
     causes::fold(all).into_iter().take(MAX_FINDINGS).map(|finding| finish(finding, run.reader)).collect()
+}
+
+/// Returns the warnings of a run, which don't change its verdict. The arguments are those of [`find`].
+pub fn find_warnings(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> {
+    let run = Run::new(summary, sections);
+    rules::find(&run, Level::Warning).into_iter().map(|warning| finish(warning, run.reader)).collect()
 }
 
 /// Data from which the findings of a run are derived.

@@ -16,7 +16,8 @@ pub(crate) fn incidents<'a>(summary: &'a SummaryRecord, sections: &[&CycleRecord
         return Cow::Borrowed(incidents);
     }
     let from_spec = summary.incidents.iter().flat_map(|it| it.from_spec.clone()).collect();
-    let mut incidents = Incidents { from_spec, ..Incidents::default() };
+    let policy = summary.incidents.as_ref().and_then(|it| it.policy.clone());
+    let mut incidents = Incidents { policy, from_spec, ..Incidents::default() };
     for record in sections {
         add_section(&mut incidents, record);
     }
@@ -108,7 +109,15 @@ pub(crate) fn restarts(earlier: &Incidents, record: &CycleRecord, monitor: &str)
         };
         if !all.iter().any(|known| known.pod == *pod && (known.at - end.at).num_seconds().abs() < 10) {
             let (at, exit_code) = (end.at, end.exit_code);
-            all.push(Restart { pod: pod.clone(), at, seen_at: at, cause, exit_code, is_node_busy: false });
+            all.push(Restart {
+                pod: pod.clone(),
+                at,
+                killed_at: None,
+                seen_at: at,
+                cause,
+                exit_code,
+                is_node_busy: false,
+            });
         }
     }
     all

@@ -1,9 +1,10 @@
 //! Advice in the terms of its reader, who has the options of a command, the fields of `spec.test`, or a whole spec.
 
+use crate::parts::{OUTAGE, name_of_step};
 use soak_api::{findings::Fault, records::SummaryRecord, spec::test::name_fields, status::test_plan::TestPlan};
 
-/// Number of the faults that `all` stands for.
-const ALL_FAULTS: usize = 9;
+/// Number of the faults that `all` stands for, without the outage.
+const OTHER_FAULTS: usize = 9;
 /// Words that the engine and the inspector write for a run, and those that the user of a test knows.
 const WORDS: [(&str, &str); 13] = [
     ("repeat the run", "repeat the test"),
@@ -36,6 +37,8 @@ pub(crate) enum Allow {
     SlowRecovery(Fault),
     /// Growth of a resource with this name.
     Growth(String),
+    /// Result of a rule with this ID.
+    Id(String),
     Spin,
     Line {
         monitor: String,
@@ -105,7 +108,7 @@ impl<'a> Reader<'a> {
                 let without = self.leave_out(plan, fault).map(|option| format!(", or {option}")).unwrap_or_default();
                 self.set("--recovery-timeout", "5m") + &without
             }
-            Allow::Growth(resource) => self.list("--ignore", &[resource]),
+            Allow::Growth(name) | Allow::Id(name) => self.list("--ignore", &[name]),
             Allow::Spin => self.list("--ignore", &["cpu"]),
             Allow::Line { .. } => self.list("--ignore-log", &["PATTERN"]),
             Allow::Failures { share, .. } => {
@@ -123,10 +126,11 @@ impl<'a> Reader<'a> {
     }
 
     fn leave_out(self, plan: &TestPlan, fault: &Fault) -> Option<String> {
-        if plan.faults.len() == ALL_FAULTS {
-            return Some(self.list("--faults", &["all", &format!("-{}", fault.step)]));
+        let own = if name_of_step(&fault.phase, &fault.step) == OUTAGE { OUTAGE } else { &fault.step };
+        if plan.faults.iter().filter(|name| *name != OUTAGE).count() == OTHER_FAULTS {
+            return Some(self.list("--faults", &["all", &format!("-{own}")]));
         }
-        let others: Vec<&str> = plan.faults.iter().map(String::as_str).filter(|name| *name != fault.step).collect();
+        let others: Vec<&str> = plan.faults.iter().map(String::as_str).filter(|name| *name != own).collect();
         (!others.is_empty()).then(|| self.list("--faults", &others))
     }
 
@@ -150,6 +154,7 @@ fn describe_for_run(allow: &Allow) -> String {
         Allow::Fault(fault) => format!("remove the step {}", fault.path()),
         Allow::SlowRecovery(fault) => format!("raise recovery.timeout of the step {}", fault.path()),
         Allow::Growth(resource) => format!("add {resource} to podLeaks.ignore"),
+        Allow::Id(id) => format!("add {id} to criteria.ignore"),
         Allow::Spin => "remove the step that pauses the loads".into(),
         Allow::Line { monitor } => format!("add a pattern to podLogs.ignore of the monitor {monitor}"),
         Allow::Operation => "name the operation in criteria.release.accept".into(),
@@ -187,6 +192,7 @@ mod tests {
             Allow::Operation,
             Allow::Usage { check: name() },
             Allow::Baseline { check: name() },
+            Allow::Id("growing-queue/audit:80".into()),
             Allow::Check { check: name() },
             Allow::Alert { monitor: name(), alert: name() },
             Allow::Step { phase: name(), step: name() },

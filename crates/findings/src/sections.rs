@@ -9,7 +9,7 @@ use crate::{
 use soak_api::{
     Reason,
     checkpoint::{Cause, SectionKind},
-    findings::{Diagnosis, Finding, FindingKind, Incident, IncidentKind, RestartCause},
+    findings::{Diagnosis, Fault, FaultBehavior, Finding, FindingKind, Incident, IncidentKind, RestartCause},
     records::{FaultCounts, MatchedLine},
     renames::without_advice,
 };
@@ -33,14 +33,21 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
             (kind, subject.to_owned(), describe_restart(run, incident, cause), Role::Restart(cause, periods))
         }
         IncidentKind::NoRecovery => {
-            let subject = fault.as_ref().map_or(source, |fault| fault.step.clone());
+            // The rank of a dependency can differ in the next run.
+            let name = |fault: &Fault| match (fault.behavior, &fault.peers) {
+                (Some(FaultBehavior::Outage), Some(peers)) => format!("outage/{peers}"),
+                _ => fault.step.clone(),
+            };
+            let subject = fault.as_ref().map_or(source, name);
             (FindingKind::NoRecovery, subject, describe_no_recovery(run, incident), Role::Outage(periods))
         }
         IncidentKind::LogMatch => (FindingKind::LogMatch, source, describe_alert(run, incident), Role::None),
         IncidentKind::Alert => (FindingKind::AlertFired, source, describe_alert(run, incident), Role::None),
         IncidentKind::Step => (FindingKind::StepFailed, source, describe_step(run, incident), Role::None),
     };
-    let mut advice = advice::for_incident(incident, fault.as_ref());
+    let result = run.incidents.faults.iter().find(|result| Some(&result.fault) == fault.as_ref());
+    let requests = result.and_then(|result| result.outage.as_ref()).map(|outage| outage.requests);
+    let mut advice = advice::for_incident(incident, fault.as_ref(), requests);
     if kind == FindingKind::StepFailed && run.is_test() {
         advice::READ_EVENTS.clone_into(&mut advice.fix);
     }
@@ -122,8 +129,15 @@ fn describe_restart(run: &Run<'_>, incident: &Incident, cause: RestartCause) -> 
         Some(line) if is_own_end => format!(", and logged “{}”", quote(&line.text)),
         _ => String::new(),
     };
-    let fault = incident.fault.as_deref().map(|path| words::title(&run.fault(path)));
-    let fault = fault.map(|title| format!(" during {title}")).unwrap_or_default();
+    let fault = match incident.fault.as_deref().map(|path| run.fault(path)) {
+        Some(fault)
+            if cause == RestartCause::LivenessProbe && fault.behavior == Some(FaultBehavior::DeadConnections) =>
+        {
+            format!(", because requests hung on {} without a timeout", words::title(&fault))
+        }
+        Some(fault) => format!(" during {}", words::title(&fault)),
+        None => String::new(),
+    };
     let times = if incident.times as usize > incident.pods.len().max(1) {
         format!(", {} times in all", count(incident.times))
     } else {

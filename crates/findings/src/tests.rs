@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 
 use super::*;
 
-fn at(second: i64) -> DateTime<Utc> {
+pub(crate) fn at(second: i64) -> DateTime<Utc> {
     DateTime::UNIX_EPOCH + TimeDelta::days(1) + TimeDelta::seconds(second)
 }
 
 /// Returns the step of a fault, from which the load has recovered unless it has a number of unready pods.
-fn fault(name: &str, [from, until]: [i64; 2], unready: Option<u32>) -> Value {
+pub(crate) fn fault(name: &str, [from, until]: [i64; 2], unready: Option<u32>) -> Value {
     let mut step = json!({
         "name": name, "state": "Succeeded", "outcome": "Succeeded", "attempts": 1, "startedAt": at(from), "finishedAt": at(until),
         "outputs": {"injectedAt": at(from), "peers": "db:5432", "loadRecoverySeconds": 9.6},
@@ -25,7 +25,7 @@ fn fault(name: &str, [from, until]: [i64; 2], unready: Option<u32>) -> Value {
 }
 
 /// Returns a cycle with faults, and with restarts as their second and cause.
-fn cycle(steps: &[Value], restarts: &[(i64, &str)]) -> CycleRecord {
+pub(crate) fn cycle(steps: &[Value], restarts: &[(i64, &str)]) -> CycleRecord {
     let alert = |(second, _): &(i64, &str)| {
         json!({
             "monitor": "health", "alert": "Restarted", "subject": "app-x7k2p", "severity": "Critical", "policy": "FailCycle",
@@ -49,7 +49,7 @@ fn cycle(steps: &[Value], restarts: &[(i64, &str)]) -> CycleRecord {
     .unwrap()
 }
 
-fn summary(phase: RunPhase, cycle: &CycleRecord, checks: Value) -> SummaryRecord {
+pub(crate) fn summary(phase: RunPhase, cycle: &CycleRecord, checks: Value) -> SummaryRecord {
     let mut summary = SummaryRecord {
         checks: serde_json::from_value(checks).unwrap(),
         finished_at: Some(at(3_600)),

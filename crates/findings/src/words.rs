@@ -82,6 +82,7 @@ pub fn title(fault: &Fault) -> String {
         Some(FaultBehavior::Stall) => format!("a stall of {peers}"),
         Some(FaultBehavior::Reset) => format!("a reset of the connections to {peers}"),
         Some(FaultBehavior::DeadConnections) => format!("dead connections to {peers}"),
+        Some(FaultBehavior::Outage) => format!("an outage of {peers}"),
         Some(FaultBehavior::Abort) => "clients that abort".into(),
         Some(FaultBehavior::ConnectAndClose) => "clients that connect and close".into(),
         Some(FaultBehavior::Burst) => "a burst of requests".into(),

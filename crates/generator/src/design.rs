@@ -27,6 +27,9 @@ pub(crate) const MAX_MEASURED_REPLICAS: u64 = 12;
 pub(crate) const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum number of pods that get the faults of a cycle. The clients of many pods would add up in a shared database.
 const MAX_TARGETS: u64 = 4;
+/// Limits for the duration of the outage of one dependency, in seconds.
+const MIN_OUTAGE_SECONDS: u64 = 30;
+const MAX_OUTAGE_SECONDS: u64 = 60;
 /// Maximum length of the name of a workload in the names of the generated objects.
 const MAX_NAME: usize = 40;
 
@@ -74,11 +77,22 @@ impl<'a> Design<'a> {
             [] => faults::select(&["restart", "kill"])?,
             names => faults::select(names)?,
         };
-        let faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
-        let times = Timetable::new(options.duration, &faults, release.is_some(), is_test).map_err(|minimum| {
+        let mut faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
+        let mut times = Timetable::new(options.duration, &faults, release.is_some(), is_test).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             format!("--duration: must be at least {minimum}{cause}")
         })?;
+        if faults.outage.is_some() {
+            let seconds = workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS);
+            if options.duration.is_some() {
+                times.fit_outages(seconds, &faults, release.is_some());
+            } else {
+                times.append_outages(seconds);
+            }
+            if times.outages.count == 0 {
+                faults.leave_out_outage("the time of the test has no room for it", "give the test 3 more minutes");
+            }
+        }
         let design = Self { workload, options, purpose, name, rate, traffic, release, faults, times };
         design.check_start()?;
         Ok(design)

@@ -26,6 +26,7 @@ pub(crate) struct Fault {
 pub(crate) enum Action {
     Connections(ConnectionFault),
     Clients(ClientBehavior),
+    Outage,
     Restart,
     Kill,
 }
@@ -43,7 +44,7 @@ enum Need {
 }
 
 /// All faults, in the order of their steps in their phases. The burst is the first fault of clients, so that the others find the pools full.
-static FAULTS: [Fault; 9] = [
+static FAULTS: [Fault; 10] = [
     Fault {
         name: "stall",
         description: "The servers that the pods call don't respond, as when a database is overloaded.",
@@ -64,6 +65,13 @@ static FAULTS: [Fault; 9] = [
         seconds: 16,
         needs: Need::Network,
         action: Action::Connections(ConnectionFault::Dead),
+    },
+    Fault {
+        name: "outage",
+        description: "Each of these servers refuses its connections alone, for long enough that the probes react.",
+        seconds: 0,
+        needs: Need::Network,
+        action: Action::Outage,
     },
     Fault {
         name: "burst",
@@ -193,6 +201,8 @@ pub(crate) fn without_inspector(part: &str, obstacle: &str) -> LeftOut {
 pub(crate) struct Faults {
     /// Faults of each cycle. The others replace pods, so they come once, at the end.
     pub(crate) repeated: Vec<&'static Fault>,
+    /// Outage of each dependency, which only the first cycle has.
+    pub(crate) outage: Option<&'static Fault>,
     pub(crate) restart: Option<&'static Fault>,
     pub(crate) kill: Option<&'static Fault>,
     /// Selected faults that the soak can't have, and what the others can't show.
@@ -202,11 +212,12 @@ pub(crate) struct Faults {
 impl Faults {
     /// Keeps the selected faults that are possible. `traffic` is the reason if the workload has no port for a load.
     pub(crate) fn new(selection: &[&'static Fault], workload: &Workload, traffic: Result<&Traffic, &str>) -> Self {
-        let mut faults = Self { repeated: Vec::new(), restart: None, kill: None, omitted: Vec::new() };
+        let mut faults = Self { repeated: Vec::new(), outage: None, restart: None, kill: None, omitted: Vec::new() };
         let mut obstacles: Vec<(LeftOut, Vec<&Fault>)> = Vec::new();
         for &fault in selection {
             match (fault.find_obstacle(workload, traffic), fault.action) {
                 (None, Action::Restart) => faults.restart = workload.can_restart().then_some(fault),
+                (None, Action::Outage) => faults.outage = Some(fault),
                 (None, Action::Kill) => faults.kill = Some(fault),
                 (None, _) => faults.repeated.push(fault),
                 (Some(obstacle), _) => match obstacles.iter_mut().find(|(known, _)| *known == obstacle) {
@@ -218,6 +229,9 @@ impl Faults {
         for (obstacle, group) in obstacles {
             let noun = if group.len() == 1 { "fault" } else { "faults" };
             faults.omitted.push(LeftOut { part: format!("the {noun} {}", names(&group)), ..obstacle });
+        }
+        if faults.scout().is_none() {
+            faults.leave_out_outage("only stall and reset find the dependencies", "add stall to --faults");
         }
         if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| !faults.repeated.is_empty()) {
             faults.omitted.push(without_inspector("what faults leave behind", obstacle));
@@ -237,6 +251,18 @@ impl Faults {
         faults
     }
 
+    /// Returns the fault that finds the dependencies for the outages. Dead connections would miss those with short connections.
+    pub(crate) fn scout(&self) -> Option<&'static Fault> {
+        self.network().into_iter().find(|fault| fault.action != Action::Connections(ConnectionFault::Dead))
+    }
+
+    pub(crate) fn leave_out_outage(&mut self, reason: &str, fix: &str) {
+        if let Some(fault) = self.outage.take() {
+            let part = format!("the fault {}", fault.name);
+            self.omitted.push(LeftOut { part, reason: reason.into(), fix: fix.into(), is_denied: false });
+        }
+    }
+
     pub(crate) const fn replaces_pods(&self) -> bool {
         self.restart.is_some() || self.kill.is_some()
     }
@@ -251,6 +277,12 @@ impl Faults {
 
     /// Returns all faults in the order in which they first occur.
     pub(crate) fn in_order(&self) -> Vec<&'static Fault> {
-        self.clients().into_iter().chain(self.network()).chain(self.restart).chain(self.kill).collect()
+        self.clients()
+            .into_iter()
+            .chain(self.network())
+            .chain(self.outage)
+            .chain(self.restart)
+            .chain(self.kill)
+            .collect()
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     options::OptionsExt,
     quota,
     release::Release,
-    timetable::Timetable,
+    timetable::{Outages, Timetable},
     traffic::{Request, Traffic},
     weaknesses,
     yaml::on_one_line,
@@ -66,7 +66,7 @@ impl Design<'_> {
     fn notes(&self) -> Vec<String> {
         let shortages = quota::find_shortages(self).into_iter().map(|shortage| format!("Warning: {shortage}."));
         let parts = [
-            weaknesses::find(self),
+            if self.is_test() { Vec::new() } else { weaknesses::find(self) },
             self.describe(),
             self.describe_omissions(),
             self.describe_release(),
@@ -90,10 +90,12 @@ impl Design<'_> {
             rate: (!requests.is_empty()).then_some(self.rate),
             faults: self.faults.in_order().iter().map(|fault| fault.name.into()).collect(),
             duration: Some(Duration::from_secs(self.times.total_seconds)),
+            outage_time: self.faults.outage.map(|_| Duration::from_secs(self.times.outages.total_seconds())),
             rounds: self.times.cycles.try_into().ok(),
             longer: self.longer_test(),
             actions: self.actions(),
             notes: self.notes().iter().take(MAX_NOTES).map(cut).collect(),
+            suspects: weaknesses::suspects(self),
             left_out: self
                 .left_out()
                 .into_iter()
@@ -230,6 +232,11 @@ impl Design<'_> {
             let cycles = words::counted(cycles, "cycle");
             lines.push(format!("The soak has {cycles} of faults, and takes about {minutes} minutes."));
         }
+        if self.is_test() && !self.workload.can_restart() {
+            lines.push(
+                "The test has no rolling restart, because a change of the template doesn't replace all pods.".into(),
+            );
+        }
         if !self.faults.clients().is_empty() {
             lines.push(
                 "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
@@ -263,6 +270,11 @@ impl Design<'_> {
         if !faults.repeated.is_empty() {
             actions
                 .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
+            if faults.outage.is_some() {
+                let Outages { count, seconds } = self.times.outages;
+                actions
+                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s"));
+            }
             actions.push("replaces pods that don't recover from a fault, one at a time".into());
         }
         if self.release.is_some() {

@@ -4,6 +4,7 @@
 
 mod namespaces;
 mod ordinary_setups;
+mod outages;
 mod snapshots;
 
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
@@ -179,17 +180,20 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", None));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
+                    outages/outage-1 outages/outage-2 outages/outage-3 outages/reconnect \
                     calm/calm calm/no-requests restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
     let (first, last) = ("cycle.number == 1", "cycle.number == 4");
-    assert_eq!(json!(conditions), json!([first, null, first, null, last, last, last]));
+    let outages =
+        format!("{first} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
+    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, last, last]));
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
-        assert_eq!(filtered["outside"], json!({"phases": ["client-faults", "network-faults"]}));
+        assert_eq!(filtered["outside"], json!({"phases": ["client-faults", "network-faults", "outages"]}));
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
-    assert!(hints.contains("4 cycles of faults, and takes about 16 minutes") && hints.contains("databases"), "{hints}");
+    assert!(hints.contains("4 cycles of faults, and takes about 19 minutes") && hints.contains("databases"), "{hints}");
     assert!(generate(&shop(), &TestOptions::default()).1.contains("--faults all"));
 }
 
@@ -263,8 +267,10 @@ fn list_selects_faults() {
 
 #[test]
 fn longer_duration_gives_more_cycles_within_limit_of_containers() {
-    let cycles = |duration| generate(&shop(), &with_faults("all", Some(duration))).0["spec"]["cycles"].clone();
-    assert_eq!(["8m", "12m", "30m", "720h"].map(cycles), [1, 2, 7, 12]);
+    for (faults, expected) in [("all,-outage", [1, 2, 7, 12]), ("all", [1, 1, 6, 9])] {
+        let cycles = |duration| generate(&shop(), &with_faults(faults, Some(duration))).0["spec"]["cycles"].clone();
+        assert_eq!(["8m", "12m", "30m", "720h"].map(cycles), expected);
+    }
     let error = refusal(&shop(), &with_faults("all", Some("5m")));
     assert!(error.contains("--duration: must be at least 8m for these faults"), "{error}");
 }
@@ -294,11 +300,12 @@ fn test_has_all_faults_in_one_cycle_and_gate_has_defaults_of_init() {
     let (run, hints) =
         generate_for(&test(), &shop(), &TestOptions { fail_fast: true, ignore, ignore_log, ..TestOptions::default() });
     let (spec, shortest) = (&run["spec"], generate(&shop(), &with_faults("all", Some("8m"))).0);
-    assert_eq!((&run["metadata"]["name"], &spec["phases"]), (&json!("shop-x1"), &shortest["spec"]["phases"]));
+    assert_eq!((&run["metadata"]["name"], &spec["phases"][0]), (&json!("shop-x1"), &shortest["spec"]["phases"][0]));
+    assert_eq!((phases(&run).replace(" outages", ""), &spec["cycles"]), (phases(&shortest), &json!(1)));
     assert_eq!(spec["failurePolicy"]["stopOnFinding"], true);
     assert_eq!(spec["monitors"][1]["podLeaks"]["ignore"], json!(["main.cache"]));
     assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
-    assert!(hints.contains("For about 8 minutes") && !hints.contains("kubectl apply"), "{hints}");
+    assert!(hints.contains("For about 11 minutes") && !hints.contains("kubectl apply"), "{hints}");
     let gate = generate_for(&test(), &shop(), &release(None)).0;
     assert_eq!(phases(&gate), phases(&generate(&shop(), &release(None)).0));
 }
@@ -318,7 +325,7 @@ fn soak_and_verdict_say_which_faults_are_left_out() {
     let cases = [
         (
             Workload { network_mode: refused, ..shop() },
-            "the faults stall, reset, dead-connections (because the cluster refuses ${it})",
+            "the faults stall, reset, dead-connections, outage (because the cluster refuses ${it})",
         ),
         (Workload { inspection_obstacle: Some("x".into()), ..shop() }, "what faults leave behind (because x)"),
         (example("redis"), "the faults burst, abort, unknown-paths (because the port is not known to speak HTTP"),
@@ -550,7 +557,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults calm restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm restart kill rollback warm-up-again after-rollback"
     );
 }
 

@@ -3,11 +3,10 @@
 //! The first cycle is a whole soak: a calm start, the faults of clients, more calm time, and the faults of the network. Those come last,
 //! because a broken connection frees what has leaked on it. Further cycles repeat the faults as long as the duration has time left.
 //!
-//! A long duration mostly goes to the calm start, in which slow leaks show. With all faults and `3h`, 12 cycles of faults take 28 minutes, the
-//! calm end 49, and the calm start the other 100.
+//! A long duration mostly goes to the calm start, in which slow leaks show. The outages of single dependencies follow the first cycle.
 
 use crate::faults::{Fault, Faults};
-use soak_api::Duration;
+use soak_api::{Duration, findings::Dependency};
 
 /// Estimated duration of the restart and the killed pod, in seconds.
 const DISRUPTION_SECONDS: u64 = 45;
@@ -32,6 +31,12 @@ const MAX_NETWORK_FAULTS: u64 = 45;
 /// Number of times that the first cycle can repeat a fault.
 const REPETITIONS: u64 = 3;
 
+/// Number of dependencies that fail alone in a short soak, and the duration in seconds from which a soak is long.
+const FEW_OUTAGES: u64 = 3;
+const LONG_SECONDS: u64 = 3_600;
+/// Time that an outage needs for its start and for the recovery, in seconds.
+const OUTAGE_OVERHEAD: u64 = 12;
+
 /// Calm times in which the pods only serve the load. The shortest ones give the leak check enough samples.
 struct Periods {
     count: u64,
@@ -55,8 +60,25 @@ pub(crate) struct Timetable {
     /// Calm time between the first faults of clients and those of the network.
     pub(crate) rest_seconds: u64,
     pub(crate) calm_end: CalmEnd,
+    pub(crate) outages: Outages,
     /// Expected duration for a healthy service.
     pub(crate) total_seconds: u64,
+}
+
+/// Outages of single dependencies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Outages {
+    /// Maximum number of dependencies that get one.
+    pub(crate) count: u64,
+    /// Duration of each.
+    pub(crate) seconds: u64,
+}
+
+impl Outages {
+    /// Returns the time that all of them take.
+    pub(crate) const fn total_seconds(self) -> u64 {
+        if self.count == 0 { 0 } else { self.count * (self.seconds + OUTAGE_OVERHEAD) + RECONNECT_SECONDS }
+    }
 }
 
 /// Calm time after the last fault.
@@ -141,7 +163,7 @@ impl Timetable {
         if total_seconds < needs.minimum() {
             return Err(Duration::from_secs(needs.minimum()));
         }
-        let cycles = needs.count_cycles(total_seconds, max_cycles(faults));
+        let cycles = needs.count_cycles(total_seconds, max_cycles(faults, 0));
         let mut calm = total_seconds - needs.fixed - cycles * needs.cycle;
 
         // The end gets a third of the calm time beyond what is needed, if that is enough for timeouts to release something.
@@ -156,7 +178,30 @@ impl Timetable {
         let has_rest = !is_release && needs.clients > 0 && needs.network > 0;
         let rest_seconds = if has_rest { calm.min(needs.calm).saturating_sub(START_SECONDS) } else { 0 };
         let serve_seconds = (calm - rest_seconds) / needs.periods.count;
-        Ok(Self { cycles, serve_seconds, rest_seconds, calm_end, total_seconds })
+        Ok(Self { cycles, serve_seconds, rest_seconds, calm_end, outages: Outages::default(), total_seconds })
+    }
+
+    /// Makes the default duration longer by a few outages of some seconds.
+    pub(crate) const fn append_outages(&mut self, seconds: u64) {
+        self.outages = Outages { count: FEW_OUTAGES, seconds };
+        self.total_seconds += self.outages.total_seconds();
+    }
+
+    /// Adds the outages that fit into the duration. Their time comes from the calm end and from later cycles, because a leak needs all the
+    /// time before the first fault of the network.
+    pub(crate) fn fit_outages(&mut self, seconds: u64, faults: &Faults, is_release: bool) {
+        let needs = Needs::new(faults, is_release);
+        let spare = self.calm_end.seconds - CALM_SECONDS;
+        let room = (spare + (self.cycles - 1) * needs.cycle).saturating_sub(RECONNECT_SECONDS);
+        let wanted = if self.total_seconds >= LONG_SECONDS { Dependency::MAX_RANK } else { FEW_OUTAGES };
+        self.outages = Outages { count: wanted.min(room / (seconds + OUTAGE_OVERHEAD)), seconds };
+        let needed = self.outages.total_seconds();
+        let dropped = needed.saturating_sub(spare).div_ceil(needs.cycle);
+        let cycles = (self.cycles - dropped).min(max_cycles(faults, self.outages.count));
+        let freed = (self.cycles - cycles) * needs.cycle;
+        self.cycles = cycles;
+        self.calm_end.seconds -= needed.saturating_sub(freed);
+        self.serve_seconds += freed.saturating_sub(needed) / needs.periods.count;
     }
 
     /// Returns the calm time before the first fault of the network.
@@ -165,6 +210,8 @@ impl Timetable {
     }
 }
 
-fn max_cycles(faults: &Faults) -> u64 {
-    MAX_NETWORK_FAULTS.checked_div(faults.network().len() as u64).map_or(MAX_CYCLES, |times| times - REPETITIONS)
+fn max_cycles(faults: &Faults, outages: u64) -> u64 {
+    (MAX_NETWORK_FAULTS - outages)
+        .checked_div(faults.network().len() as u64)
+        .map_or(MAX_CYCLES, |times| times - REPETITIONS)
 }

@@ -1,11 +1,47 @@
 //! Weaknesses that the manifest of a workload shows, each with the part of a test that will prove it.
+//!
+//! `init` prints them. A test names one only as the cause of a finding.
 
-use crate::{Design, WorkloadKind, ports::has_clients, workload::Strategy};
+use std::collections::BTreeMap;
+
+use crate::{Design, Workload, WorkloadKind, ports::has_clients, workload::Strategy};
+
+const NO_READINESS: &str = "There is no readiness probe, so new pods get requests too early";
+const NO_PRE_STOP: &str = "There is no preStop hook, so a pod can stop while the Service still sends it requests";
+const ALL_AT_ONCE: &str = "The update strategy stops all pods at the same time";
+
+/// Returns the weaknesses that make requests fail, by the name of the part of a test in which they do.
+pub(crate) fn suspects(design: &Design<'_>) -> BTreeMap<String, Vec<String>> {
+    let workload = design.workload;
+    let of_any_part =
+        [lacks_pre_stop(workload).then_some(NO_PRE_STOP), lacks_readiness(workload).then_some(NO_READINESS)];
+    let of_rollout = workload.updates_all_at_once().then_some(ALL_AT_ONCE);
+    let of_kill =
+        (workload.killed_pods() >= workload.replicas()).then_some("The disruption budget allows all pods to stop");
+    let mut parts = Vec::from_iter(design.faults.restart.map(|fault| (fault.name, of_rollout)));
+    parts.extend(design.faults.kill.map(|fault| (fault.name, of_kill.filter(|_| workload.replicas() > 1))));
+    if design.release.is_some() {
+        parts.extend([("rollout", of_rollout), ("rollback", of_rollout)]);
+    }
+    let describe = |(part, own): (&str, Option<&str>)| {
+        let all: Vec<String> = own.into_iter().chain(of_any_part.into_iter().flatten()).map(str::to_owned).collect();
+        (design.has_load() && !all.is_empty()).then(|| (part.to_owned(), all))
+    };
+    parts.into_iter().filter_map(describe).collect()
+}
+
+fn lacks_readiness(workload: &Workload) -> bool {
+    workload.containers().iter().all(|container| container.readiness_probe.is_none())
+}
+
+fn lacks_pre_stop(workload: &Workload) -> bool {
+    workload.containers().iter().filter_map(|container| container.lifecycle.as_ref()).all(|it| it.pre_stop.is_none())
+}
 
 /// Returns one or two sentences for each weakness. Without a load, no fault can show that requests fail.
 pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
     let (workload, has_load) = (design.workload, design.has_load());
-    let (containers, replicas) = (workload.containers(), workload.replicas());
+    let replicas = workload.replicas();
     // The nodes determine the pods of a DaemonSet, and drains leave them alone.
     let (serves, is_scaled) = (has_load || has_clients(workload), workload.kind != WorkloadKind::DaemonSet);
     let restart = match &design.release {
@@ -37,21 +73,17 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
         "There is only one replica, so each deleted pod is an outage",
         &with_kill("The fault kill measures how long it lasts."),
     );
-    add(
-        serves && containers.iter().all(|it| it.readiness_probe.is_none()),
-        "There is no readiness probe, so new pods get requests too early",
-        &fails(restart),
-    );
+    add(serves && lacks_readiness(workload), NO_READINESS, &fails(restart));
     add(
         has_load
             && if design.release.is_some() { design.rollout_outage() } else { design.outage() }.is_none()
-            && containers.iter().filter_map(|it| it.lifecycle.as_ref()).all(|it| it.pre_stop.is_none()),
-        "There is no preStop hook, so a pod can stop while the Service still sends it requests",
+            && lacks_pre_stop(workload),
+        NO_PRE_STOP,
         &fails(restart),
     );
     add(
         serves && replicas > 1 && workload.updates_all_at_once(),
-        "The update strategy stops all pods at the same time",
+        ALL_AT_ONCE,
         &if design.release.is_some() {
             "The gate excuses the requests that fail then.".to_owned()
         } else {

@@ -248,6 +248,17 @@ impl Workload {
         self.running_spec.as_ref().or(self.pod())
     }
 
+    /// Returns the time in seconds after which all liveness and readiness probes have reacted to a failure.
+    pub(crate) fn probe_seconds(&self) -> u64 {
+        let containers = self.pod().into_iter().flat_map(|pod| &pod.containers);
+        let probes = containers.flat_map(|it| it.liveness_probe.iter().chain(&it.readiness_probe));
+        // The defaults are those of Kubernetes.
+        let or = |field: Option<i32>, default: u64| field.map_or(default, |value| value.unsigned_abs().into());
+        let times =
+            probes.map(|it| or(it.period_seconds, 10) * or(it.failure_threshold, 3) + or(it.timeout_seconds, 1));
+        times.max().unwrap_or(0)
+    }
+
     /// Returns the names of the containers that run next to the main one.
     pub(crate) fn other_containers(&self) -> Vec<&str> {
         let (Some(pod), Some(main)) = (self.running_pod(), self.container()) else { return Vec::new() };

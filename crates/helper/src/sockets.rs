@@ -22,6 +22,7 @@ const STATES: [&str; 12] = [
     "LISTEN",
     "CLOSING",
 ];
+const ESTABLISHED: usize = 1;
 const LISTEN: usize = 10;
 /// States in which a connection has a peer that knows it: `ESTABLISHED`, `FIN_WAIT1`, `CLOSE_WAIT` and `LAST_ACK`.
 const CONNECTED: [usize; 4] = [1, 4, 8, 9];
@@ -40,6 +41,8 @@ pub(crate) struct Socket {
     pub(crate) local: SocketAddr,
     pub(crate) remote: SocketAddr,
     state: usize,
+    /// Whether the peer has not acknowledged all data.
+    has_unsent_data: bool,
     pub(crate) inode: u64,
 }
 
@@ -49,7 +52,13 @@ impl Socket {
         let local = parse_address(fields.next()?)?;
         let remote = parse_address(fields.next()?)?;
         let state = usize::from_str_radix(fields.next()?, 16).ok()?;
-        Some(Self { protocol, local, remote, state, inode: fields.nth(5)?.parse().ok()? })
+        let has_unsent_data = !fields.next()?.starts_with("00000000:");
+        Some(Self { protocol, local, remote, state, has_unsent_data, inode: fields.nth(4)?.parse().ok()? })
+    }
+
+    /// Returns whether the program has written data that didn't arrive, and hasn't closed the connection.
+    pub(crate) const fn is_waiting(&self) -> bool {
+        self.state == ESTABLISHED && self.has_unsent_data
     }
 
     /// Returns the peer and the state. The clients of a server have many addresses, so its port stands for them.

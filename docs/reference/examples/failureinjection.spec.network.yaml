@@ -15,4 +15,5 @@ network:
   bandwidth: 8Mbit
   # connections: Reset                           # instead of these four: Stall, Reset or Dead
   allowNoPeers: false
+  countTraffic: false
 duration: 1m

@@ -37,6 +37,7 @@ spec:
     objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd, namespace: shop}
     successCondition: ready(object)
     # load: shop                                 # only in a run
+    # examine: true                              # only together with load
     timeout: 2m
   dryRun: false
   abort: false

@@ -34,5 +34,6 @@ test:
   ignore: [heap]
   ignoreLog: ["^Traceback"]
   failFast: true
+  failOnWarnings: true
   strict: true
   # agreedPlan: sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08

@@ -40,6 +40,8 @@ spec:
       - {name: retried, expression: steps.users.outputs.retries > 0, minCycles: 3}
     release: {phase: outage, comparedWith: [switch], monitor: pods, container: web, accept: ["GET /items: [].price"]}
     notTested: [the loss of a zone (because the cluster has only one)]
+    failOnWarnings: true
+    ignore: [growing-queue/audit:8080]
     baseline: {run: release-1, ignore: [Versions]}   # or lastRuns: 7, or path: release-1/UID/a1
   holdOnFailure: 2h                              # time to inspect the objects of a failed cycle
   failurePolicy: {maxFailures: 20, maxConsecutiveFailures: 5, stopOnFailure: false, stopOnFinding: false}
@@ -81,7 +83,7 @@ spec:
               target: {selector: {matchLabels: {app: shop}}, percent: 100}
               network: {outgoing: true, connections: Stall}
               duration: 15s
-              recovery: {load: shop}
+              recovery: {load: shop, examine: false}
     - name: reset
       finally: true                              # runs after each cycle, even if it failed
       steps:

@@ -301,7 +301,7 @@ fn notification_variable(
     let message = recurrence.map_or_else(|| message.clone(), |it| format!("{message}; {}", it.describe()));
     let (message, log) = (&text::without_colors(&message), &text::without_colors(log));
     let search = &recurrence.and_then(|it| it.search.clone()).unwrap_or_default();
-    let findings = findings(run, notification);
+    let (findings, warnings) = findings(run, notification);
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
@@ -333,14 +333,17 @@ fn notification_variable(
         "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
         "log": log, "command": command, "omitted": omitted, "text": text, "escapedText": escaped,
         "findings": findings.iter().map(finding_variable).collect::<Vec<_>>(),
+        "warnings": warnings.iter().map(finding_variable).collect::<Vec<_>>(),
     })
 }
 
-/// Returns the findings and gaps for a notification about a failed cycle or a verdict.
-fn findings<'a>(run: &'a SoakRun, notification: &Notification) -> &'a [Finding] {
+/// Returns the findings and gaps, and the warnings, for a notification about a failed cycle or a verdict.
+fn findings<'a>(run: &'a SoakRun, notification: &Notification) -> (&'a [Finding], &'a [Finding]) {
     match (&run.status, notification.kind) {
-        (Some(status), NotificationKind::CycleFailed | NotificationKind::RunFinished) => &status.findings,
-        _ => &[],
+        (Some(status), NotificationKind::CycleFailed | NotificationKind::RunFinished) => {
+            (&status.findings, &status.warnings)
+        }
+        _ => (&[], &[]),
     }
 }
 

@@ -229,6 +229,32 @@ async fn real_clients_see_reset_dead_and_stalled_connections() {
 }
 
 #[tokio::test]
+async fn counted_traffic_tells_busy_dependency_from_idle_one_and_port_selects_it() {
+    let shop = Shop::start().await;
+    let [_, mut postgres] = shop.open_connections().await;
+    let _client =
+        Server::spawn(&mut shop.network.command(&format!("exec {} -r -1 -i 0.01 ping >/dev/null", shop.redis)));
+    let mut counting = fault("Stall");
+    (counting["network"]["countTraffic"], counting["duration"]) = (json!(true), json!("1s"));
+    shop.fixture.inject("count", counting).await;
+    let status = shop.fixture.wait_until("count", InjectionPhase::Recovered).await.status.unwrap();
+    let traffic = &status.journal[0].figures.as_ref().unwrap().traffic;
+    let [busy, idle] = &traffic[..] else { panic!("{traffic:?}") };
+    assert!(busy.peer.ends_with(":8080") && busy.busy_percent > idle.busy_percent, "{traffic:?}");
+    assert_eq!((idle.name.as_deref(), idle.connections), (Some("db:5432"), 1));
+
+    let mut outage = fault("Reset");
+    outage["network"]["ports"] = json!([8_080]);
+    shop.fixture.inject("outage", outage).await;
+    shop.fixture.wait_until_injected("outage").await;
+    assert_contains(&shop.network.run(&format!("{} ping", shop.redis)), "Connection refused");
+    assert!(shop.network.run(&format!("{} 'select 6 * 7'", shop.psql)).contains("42") && postgres.hangs());
+    shop.revert("outage").await;
+    postgres.0.kill().unwrap();
+    shop.fixture.delete().await;
+}
+
+#[tokio::test]
 async fn container_needs_role_policy_and_consent_of_administrator() {
     let mut fixture = Fixture::create().await;
     fixture.create_pod(pod("shop", &restricted_server())).await;

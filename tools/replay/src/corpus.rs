@@ -11,8 +11,10 @@ use crate::{
 };
 use soak_api::{RunState, checkpoint::RunPhase};
 
-/// File with the IDs of the right findings of each recording. Without any, the run must succeed.
+/// File with the IDs of the right findings of each recording. Without any error, the run must succeed.
 const EXPECTED: &str = "expected.yaml";
+/// Start of an item of that file that is a warning.
+const WARNING: &str = "warning ";
 
 /// Replay of one recording.
 struct Case {
@@ -34,8 +36,9 @@ impl Case {
     }
 }
 
-fn describe(Verdict { phase, findings }: &Verdict) -> String {
-    format!("{} [{}]", phase.as_str(), findings.join(", "))
+fn describe(Verdict { phase, findings, warnings }: &Verdict) -> String {
+    let all: Vec<String> = findings.iter().cloned().chain(warnings.iter().map(|id| format!("{WARNING}{id}"))).collect();
+    format!("{} [{}]", phase.as_str(), all.join(", "))
 }
 
 /// Prints the differences, and then the figures as JSON. Returns an error if there is a difference.
@@ -45,7 +48,9 @@ pub fn judge(directory: &Path, names: &[String]) -> Result<()> {
     if !names.is_empty() {
         for (case, status) in cases.iter().filter_map(|case| Some((case, case.result.as_ref().ok()?))) {
             println!("{}: {}", case.name, status.message);
-            status.findings.iter().for_each(|finding| println!("  {}: {}", finding.id, finding.message));
+            for finding in status.findings.iter().chain(&status.warnings) {
+                println!("  {}: {}", finding.id, finding.message);
+            }
         }
     }
     let differences: Vec<String> = cases.iter().filter_map(Case::describe_difference).collect();
@@ -70,10 +75,12 @@ fn replay_all(directory: &Path, names: &[String]) -> Result<Vec<Case>> {
         names.sort();
     }
     let judge = |name: &String| {
-        let findings = expected.get(name).with_context(|| format!("{} has no findings for {name}", path.display()))?;
+        let items = expected.get(name).with_context(|| format!("{} has no findings for {name}", path.display()))?;
+        let findings: Vec<String> = items.iter().filter(|item| !item.starts_with(WARNING)).cloned().collect();
+        let warnings = items.iter().filter_map(|item| item.strip_prefix(WARNING)).map(str::to_owned).collect();
         let phase = if findings.is_empty() { RunPhase::Succeeded } else { RunPhase::Failed };
         let recording = Recording::read(&directory.join(format!("{name}{EXTENSION}")))?;
-        let expected = Verdict { phase, findings: findings.clone() };
+        let expected = Verdict { phase, findings, warnings };
         Ok(Case { name: name.clone(), expected, result: replay(&recording), live: recording.live })
     };
     thread::scope(|scope| {

@@ -88,6 +88,9 @@ pub struct Verdict {
     pub phase: RunPhase,
     /// IDs of the findings, and of the gaps that prevent a success.
     pub findings: Vec<String>,
+    /// IDs of the warnings.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 impl Verdict {
@@ -96,7 +99,8 @@ impl Verdict {
             .findings
             .iter()
             .filter(|it| if status.phase == RunPhase::Failed { !it.kind.is_gap() } else { it.kind.prevents_success() });
-        Self { phase: status.phase, findings: deciding.map(|finding| finding.id.clone()).collect() }
+        let warnings = status.warnings.iter().map(|warning| warning.id.clone()).collect();
+        Self { phase: status.phase, findings: deciding.map(|finding| finding.id.clone()).collect(), warnings }
     }
 }
 

@@ -172,6 +172,9 @@ spec:
                           - Dead
                           nullable: true
                           type: string
+                        countTraffic:
+                          description: Whether to count the traffic with each peer for 2s before the fault starts. Requires `connections`.
+                          type: boolean
                         delay:
                           description: Time by which each packet is late, such as `200ms`. A round trip takes longer by this time. At most 1m.
                           maxLength: 32
@@ -1430,6 +1433,9 @@ spec:
                     - Dead
                     nullable: true
                     type: string
+                  countTraffic:
+                    description: Whether to count the traffic with each peer for 2s before the fault starts. Requires `connections`.
+                    type: boolean
                   delay:
                     description: Time by which each packet is late, such as `200ms`. A round trip takes longer by this time. At most 1m.
                     maxLength: 32
@@ -1719,6 +1725,8 @@ spec:
                           - Dead
                           nullable: true
                           type: string
+                        countTraffic:
+                          type: boolean
                         delay:
                           maxLength: 32
                           nullable: true
@@ -2485,6 +2493,10 @@ spec:
                 description: Criteria for the recovery of the system. `status.timeToRecover` is the time from the start of the fault until the recovery. The time after the fault is the difference between `status.revertedAt` and `status.recoveredAt`. If unset, the injection ends when the fault is reverted.
                 nullable: true
                 properties:
+                  examine:
+                    description: Whether the run also examines what the service does while its connections are `Reset` or `Dead`, which can give warnings and an error about the readiness probe. Requires `load`.
+                    nullable: true
+                    type: boolean
                   load:
                     description: Name of a load of the run that must be as healthy as before the first fault, for 5s, while each target is ready. Only for the template of an `inject` step. Dead connections last until then.
                     maxLength: 128
@@ -3511,6 +3523,11 @@ spec:
                           minimum: 0.0
                           nullable: true
                           type: integer
+                        hungConnections:
+                          description: Number of dead connections on which the target had waited for more than 65s when the fault ended.
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
                         packets:
                           description: Number of packets that a `network` fault has seen. Without any, the fault had no effect.
                           minimum: 0.0
@@ -3554,6 +3571,31 @@ spec:
                           minimum: 0.0
                           nullable: true
                           type: integer
+                        traffic:
+                          description: Traffic with the busiest peers before a fault with `countTraffic`. At most 12.
+                          items:
+                            description: Traffic of a pod with one address.
+                            properties:
+                              busyPercent:
+                                default: 0
+                                description: Percentage of the tenths of a second that had a packet.
+                                minimum: 0.0
+                                type: integer
+                              connections:
+                                default: 0
+                                description: Number of open connections.
+                                minimum: 0.0
+                                type: integer
+                              name:
+                                description: Name of its Service or pod with the port, if that is in the namespace of the target.
+                                nullable: true
+                                type: string
+                              peer:
+                                default: ''
+                                description: IP address and port of the peer.
+                                type: string
+                            type: object
+                          type: array
                       type: object
                     injectedAt:
                       description: Time at which the fault was first observed.

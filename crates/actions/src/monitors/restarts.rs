@@ -138,9 +138,10 @@ impl Reader<'_> {
             (events.ok().flatten(), log.ok().flatten())
         };
         let log = log.unwrap_or_default();
-        let cause = ContainerEnd { at, is_oom_killed, exit_code, probes, events: events.as_deref(), log: &log }.cause();
+        let facts = ContainerEnd { at, is_oom_killed, exit_code, probes, events: events.as_deref(), log: &log };
+        let (cause, killed_at) = (facts.cause(), facts.killed_at());
         let seen_at = clock::now().trunc_subsecs(3);
-        Restart { pod: end.pod.clone(), at, seen_at, cause, exit_code, is_node_busy: false }
+        Restart { pod: end.pod.clone(), at, killed_at, seen_at, cause, exit_code, is_node_busy: false }
     }
 
     async fn events(&self, end: &End) -> Option<Vec<EventRecord>> {

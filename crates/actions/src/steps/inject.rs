@@ -20,6 +20,7 @@ use crate::faults::mechanisms::deletion::is_ready;
 use soak_api::{
     FailureInjection, FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
+    findings::Dependency,
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::{InjectionPhase, Shortfall},
 };
@@ -98,8 +99,16 @@ async fn watch_targets(step: &InjectStep, ctx: &StepContext<'_>, mut started: St
     started
 }
 
-/// Returns the number of target pods that still exist and are not ready, or `None` if that is unknown.
-fn count_unready(pods: &Listing, object: &Value) -> Option<i64> {
+/// Numbers of the target pods of an injection.
+#[derive(Clone, Copy)]
+struct Targets {
+    all: usize,
+    /// Pods that still exist and are not ready.
+    unready: usize,
+}
+
+/// Returns `None` if the numbers are unknown.
+fn count_targets(pods: &Listing, object: &Value) -> Option<Targets> {
     let status: FailureInjectionStatus = Deserialize::deserialize(&object["status"]).ok()?;
     let targets: Vec<&str> =
         status.journal.iter().filter(|it| it.target.kind == "Pod").map(|it| &*it.target.name).collect();
@@ -107,18 +116,26 @@ fn count_unready(pods: &Listing, object: &Value) -> Option<i64> {
         !is_ready(pod) && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
     };
     targets.first()?;
-    pods.objects().ok()??.iter().filter(is_unready).count().try_into().ok()
+    Some(Targets { all: targets.len(), unready: pods.objects().ok()??.iter().filter(is_unready).count() })
 }
 
 /// Adds the readiness of the targets to the state of a step that waits for the recovery of a load.
-fn with_targets(ctx: &StepContext<'_>, observation: StepObservation, unready: i64) -> StepObservation {
+fn with_targets(
+    ctx: &StepContext<'_>,
+    observation: StepObservation,
+    Targets { all, unready }: Targets,
+) -> StepObservation {
+    let is_unready = ctx.step.load_recovery.as_ref().is_some_and(|recovery| recovery.is_unready(unready, all));
     match observation {
         StepObservation::Finished(mut result) => {
-            result.outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready));
+            result.outputs.insert(
+                InjectStep::UNREADY_TARGETS.into(),
+                OutputValue::Integer(unready.try_into().unwrap_or(i64::MAX)),
+            );
             StepObservation::Finished(result)
         }
         // For a background step, this state would delay the next step.
-        StepObservation::Running { since, message } if unready > 0 && !ctx.step.background => {
+        StepObservation::Running { since, message } if is_unready && !ctx.step.background => {
             StepObservation::NotReady { since, message }
         }
         other => other,
@@ -156,6 +173,8 @@ fn describe_end(
         None => succeed(),
     };
     result.outputs.extend(standard_outputs(&status));
+    let traffic = status.journal.iter().filter_map(|entry| Some(&entry.figures.as_ref()?.traffic[..]));
+    result.outputs.extend(Dependency::outputs(traffic));
     let figures = status.figures();
     result.outputs.extend(
         figures
@@ -242,8 +261,8 @@ impl StepKind for InjectStep {
             Ok(_) if handle.pods.as_ref().is_some_and(|pods| matches!(pods.objects(), Ok(None))) => {
                 StepObservation::Unknown
             }
-            Ok(object) => match handle.pods.as_ref().and_then(|pods| count_unready(pods, &object)) {
-                Some(unready) => with_targets(ctx, evaluate_status(ctx, object), unready),
+            Ok(object) => match handle.pods.as_ref().and_then(|pods| count_targets(pods, &object)) {
+                Some(targets) => with_targets(ctx, evaluate_status(ctx, object), targets),
                 None => evaluate_status(ctx, object),
             },
             Err(observation) => observation,

@@ -7,10 +7,10 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use serde::Deserialize;
 
 use super::{Inspection, LoadStatus, RunState};
-use crate::renames::Shortfalls;
+use crate::{findings::FaultBehavior, renames::Shortfalls};
 
 /// Highest version of a checkpoint that this release can read.
-pub const LATEST_VERSION: u32 = 4;
+pub const LATEST_VERSION: u32 = 5;
 
 /// Maximum length of a checkpoint in bytes.
 pub(crate) const MAX_BYTES: usize = 512 * 1024;
@@ -30,6 +30,9 @@ pub enum CheckpointError {
 /// Returns the lowest version whose operators lose nothing of a state. An older operator ignores unknown fields, so each field without which
 /// it would continue the run wrongly needs a new version here. Runs that don't use the field keep working after a rollback.
 fn version(status: &RunState) -> u32 {
+    if status.incidents.iter().flat_map(|it| &it.faults).any(|it| it.fault.behavior == Some(FaultBehavior::Outage)) {
+        return 5;
+    }
     let has_versions = status.checks.as_ref().is_some_and(|checks| checks.versions.is_some());
     if has_versions || status.loads.iter().any(|load| load.operations.is_some()) {
         return 4;

@@ -22,6 +22,28 @@ pub struct LoadHealth {
     pub unhealthy_at: Option<i64>,
     /// End of the latest time that was judged.
     pub judged_until: i64,
+    /// Latest seconds of the faults with `recovery.examine`, by their ends in seconds since 1970.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub course: BTreeMap<i64, SecondCounts>,
+}
+
+/// Requests of all workers in one second, without their distribution.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SecondCounts {
+    /// Number of requests that were due. Zero for a script.
+    pub due: u64,
+    /// Number of requests that have ended.
+    pub ended: u64,
+    /// Number of those that have failed.
+    pub failed: u64,
+    /// Number of those that have timed out.
+    pub timed_out: u64,
+    /// Median duration of the failed requests if they are the majority, and else of the successful ones.
+    pub median_microseconds: u64,
+    /// Whether a script has waited in vain for any response.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_unanswered: bool,
 }
 
 /// Requests of all workers in one second.

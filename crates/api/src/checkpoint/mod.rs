@@ -55,7 +55,7 @@ pub use inspection::{
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };
-pub use load_health::{LoadHealth, LoadSecond};
+pub use load_health::{LoadHealth, LoadSecond, SecondCounts};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use reading::{Reading, SiteChange, WaitGroup, Waits};
@@ -378,6 +378,9 @@ pub struct RunState {
     /// Most important findings and gaps so far.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// Most important warnings so far.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
     /// State of checks and coverage conditions.
     pub checks: Option<Box<ChecksState>>,
     /// Stored records of the run attempt.

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Diagnosis, Finding, RestartCause};
+use super::{Dependency, Diagnosis, Finding, Outage, RestartCause};
 use crate::{
     Reason,
     checkpoint::{Cause, SectionKind, TimeRange},
@@ -26,12 +26,28 @@ pub struct Incidents {
     /// First 32 faults that were injected.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultResult>,
+    /// Servers that the targets of these faults have called, the busiest one first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dependencies: Vec<Dependency>,
+    /// Changes that the spec makes to the results of the rules. Unset without any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<RulePolicy>,
     /// Whether the criteria have decided the verdict. Otherwise, the run is active, or another event has ended it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub are_criteria_evaluated: bool,
     /// Findings and gaps that only the spec shows, such as a fault that was never due.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub from_spec: Vec<Finding>,
+}
+
+/// Fields of `spec.criteria` for warnings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RulePolicy {
+    /// Whether warnings are errors.
+    pub fail_on_warnings: bool,
+    /// IDs or kinds that are accepted.
+    pub ignore: Vec<String>,
 }
 
 /// Way in which a section has failed.
@@ -109,6 +125,8 @@ pub enum FaultBehavior {
     Reset,
     /// Open connections go silent.
     DeadConnections,
+    /// One dependency refuses its connections.
+    Outage,
     /// Many requests arrive at once.
     Burst,
     /// Clients leave before they have their response.
@@ -160,4 +178,10 @@ pub struct FaultResult {
     /// Number of requests that failed during or after it, by the name of their load.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_requests: BTreeMap<String, u64>,
+    /// Dependency that an outage has affected, with its traffic right before.
+    pub dependency: Option<Dependency>,
+    /// Behavior of the service during the first outage.
+    pub outage: Option<Outage>,
+    /// Largest number of dead connections on which the pods have waited until the end of the fault.
+    pub hung_connections: Option<u64>,
 }

@@ -2,8 +2,10 @@
 //!
 //! This folder may use the checkpoint.
 
+mod dependency;
 mod diagnosis;
 mod incidents;
+mod outage;
 mod restart;
 
 use chrono::{DateTime, Utc};
@@ -12,11 +14,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkpoint::Cause;
 
+pub use dependency::Dependency;
 pub use diagnosis::Diagnosis;
-pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents};
+pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents, RulePolicy};
+pub use outage::{Outage, OutageGrowth, RequestEffect};
 pub use restart::{ContainerEnd, Probes, Restart, RestartCause};
 
-/// Maximum number of findings and gaps in the status.
+/// Maximum number of findings and gaps in the status, and that of its warnings.
 pub const MAX_STATUS_FINDINGS: usize = 12;
 
 /// Kind of a finding or a gap. `docs/reference/findings.md` has a section for each.
@@ -49,6 +53,12 @@ pub enum FindingKind {
     OutOfMemory,
     /// The kubelet has killed a container because a probe failed.
     KilledByProbe,
+    /// The readiness probe has removed all pods from their Service, although their requests succeeded.
+    RemovedByProbe,
+    /// Warning: the memory grows for as long as a dependency is down.
+    GrowingQueue,
+    /// Warning: requests wait on dead connections without a timeout.
+    HungRequests,
     /// A line of a log has matched a pattern.
     LogMatch,
     /// Too many requests have failed.
@@ -96,7 +106,7 @@ impl FindingKind {
     }
 }
 
-/// Something that is wrong with the system under test, or that the run set out to test and couldn't.
+/// Error or warning about the system under test, or something that the run set out to test and couldn't.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]

@@ -50,6 +50,9 @@ pub struct Restart {
     pub pod: String,
     /// Time at which the container has ended.
     pub at: DateTime<Utc>,
+    /// Time at which the kubelet has started to kill it for a probe, if an event says so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub killed_at: Option<DateTime<Utc>>,
     /// Time at which the operator has learned of it.
     pub seen_at: DateTime<Utc>,
     /// Reason of the end.
@@ -130,6 +133,12 @@ impl ContainerEnd<'_> {
             _ if self.events.is_some() => RestartCause::Exit,
             _ => RestartCause::Unknown,
         }
+    }
+
+    /// Returns the time at which the kubelet has started to kill the container for a probe. Its grace period can outlast the fault.
+    pub fn killed_at(&self) -> Option<DateTime<Utc>> {
+        let kills = self.events?.iter().filter(|event| matches!(read_probe(event), Some(ProbeEvent::Kill(_))));
+        kills.map(|event| event.at).filter(|at| *at <= self.at && self.at - *at <= KILL_TIME).max()
     }
 
     /// Returns whether the container has ended when its startup probe ran out of attempts. Earlier failures of that probe are normal.

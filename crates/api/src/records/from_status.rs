@@ -278,6 +278,7 @@ impl SummaryRecord {
             test: status.test_plan.clone(),
             metrics: status.metrics.iter().filter_map(metric_summary).chain(latencies).collect(),
             findings: status.findings.clone(),
+            warnings: status.warnings.clone(),
             incidents: status.incidents.as_deref().cloned(),
             recent_cycles: status.recent_cycles.clone(),
             history: status.history.clone(),

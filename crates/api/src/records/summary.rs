@@ -157,6 +157,9 @@ pub struct SummaryRecord {
     /// Findings and gaps, the most important one first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// Warnings, which don't change the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
     /// Failures and faults of all sections. Unset in the summaries of older releases.
     pub incidents: Option<Incidents>,
     /// Last ten cycles, oldest first.

@@ -63,6 +63,13 @@ pub struct Criteria {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MAX_NOT_TESTED), inner(length(min = 1, max = 256)))]
     pub not_tested: Vec<String>,
+    /// Whether warnings are errors, which fail the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fail_on_warnings: bool,
+    /// IDs of the warnings and of the findings about readiness probes that are accepted. The part before the slash stands for all of a kind.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
+    pub ignore: Vec<String>,
 }
 
 /// Comparison of a release with the version before it.

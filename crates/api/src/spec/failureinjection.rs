@@ -170,6 +170,9 @@ pub struct Recovery {
     /// template of an `inject` step. Dead connections last until then.
     #[schemars(length(min = 1, max = 128))]
     pub load: Option<String>,
+    /// Whether the run also examines what the service does while its connections are `Reset` or `Dead`, which can give warnings and an
+    /// error about the readiness probe. Requires `load`.
+    pub examine: Option<bool>,
     /// Object that shows whether the system is healthy. Requires `successCondition`.
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.

@@ -1,5 +1,7 @@
 //! `spec.test`: a run that the operator plans for a workload. `kubectl soak test` and `init` have the same options.
 
+#![expect(clippy::struct_excessive_bools, reason = "they are independent flags of a command")]
+
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::LazyLock};
 
 use clap::builder::NonEmptyStringValueParser;
@@ -85,12 +87,11 @@ pub struct ScriptSource {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema, clap::Args)]
 #[serde(rename_all = "camelCase")]
 pub struct TestOptions {
-    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to 8m, which all faults need,
-    /// and to about 10m with a new image.
+    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
     #[arg(long)]
     pub duration: Option<Duration>,
-    /// Faults: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one
-    /// out, as in all,-burst. Defaults to all, and to no fault with a new image.
+    /// Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus
+    /// leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.
     #[arg(long, value_name = "LIST", value_delimiter = ',', allow_hyphen_values = true)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 40)))]
@@ -177,7 +178,7 @@ pub struct TestOptions {
     #[serde(default, skip_serializing_if = "is_false")]
     pub no_signals: bool,
     /// Resources whose leaks and residues are accepted, such as heap, or parts of the names of functions, classes, files or dependencies.
-    /// With cpu, a container may stay busy without requests.
+    /// With cpu, a container may stay busy without requests. The ID of a warning silences it.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
@@ -196,6 +197,10 @@ pub struct TestOptions {
     #[arg(long, help = "End the test at its first finding")]
     #[serde(default, skip_serializing_if = "is_false")]
     pub fail_fast: bool,
+    /// Whether warnings are errors, which fail the test.
+    #[arg(long, help = "Treat warnings as errors, which fail the test")]
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub fail_on_warnings: bool,
     /// Whether the test refuses to start if permissions or policies rule out a part of it.
     #[arg(long, help = "Refuse to start if permissions or policies rule out a part of the test")]
     #[serde(default, skip_serializing_if = "is_false")]

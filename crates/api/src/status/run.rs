@@ -83,6 +83,9 @@ struct StoredStatus {
     /// Up to 12 findings and gaps, the most important one first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     findings: Vec<FindingStatus>,
+    /// Up to 12 warnings, which don't change the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<FindingStatus>,
     /// Plan of `spec.test`.
     plan: Option<Box<super::test_plan::TestPlan>>,
     /// Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
@@ -112,7 +115,7 @@ struct StoredStatus {
     checkpoint: String,
 }
 
-/// A finding or a gap.
+/// A finding, a warning or a gap.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -326,6 +329,7 @@ impl StoredStatus {
             success_rate: status.success_rate.clone(),
             checks: status.check_results().iter().map(|result| result.status.clone()).collect(),
             findings: status.findings.iter().map(Into::into).collect(),
+            warnings: status.warnings.iter().map(Into::into).collect(),
             plan: status.test_plan.clone(),
             joins_baseline: status.joins_baseline(),
             roles: roles.clone(),

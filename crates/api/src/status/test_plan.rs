@@ -38,6 +38,9 @@ pub struct TestPlan {
     /// Time that the test takes for a healthy service.
     #[schemars(with = "Option<String>")]
     pub duration: Option<Duration>,
+    /// Part of that time in which single dependencies are down.
+    #[schemars(with = "Option<String>")]
+    pub outage_time: Option<Duration>,
     /// Number of times that the faults of clients and of the network occur.
     pub rounds: Option<u32>,
     /// Longer test, which would find slower leaks.
@@ -45,9 +48,12 @@ pub struct TestPlan {
     /// All that the test does to the workload, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<String>,
-    /// Weaknesses of the workload, and risks of the test.
+    /// Risks and limits of the test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// Settings of the workload that can explain failed requests, by the part of the test.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub suspects: BTreeMap<String, Vec<String>>,
     /// Parts of the test that are left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,

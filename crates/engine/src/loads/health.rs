@@ -8,7 +8,7 @@ use soak_api::checkpoint::LoadHealth;
 /// Time for which a load must be healthy, in seconds.
 pub(crate) const HEALTHY_SECONDS: u8 = 5;
 /// Share of the requests that can fail in addition to the normal one.
-const EXTRA_FAILURES: f64 = 0.01;
+pub(super) const EXTRA_FAILURES: f64 = 0.01;
 /// A P95 is healthy up to this multiple of the normal one, and up to this many seconds above it.
 const LATENCY_FACTOR: f64 = 3.0;
 const LATENCY_SECONDS: f64 = 0.1;
@@ -73,6 +73,12 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64,
     }
 }
 
+/// Returns the latency in seconds up to which requests are healthy.
+pub(super) fn latency_limit(health: &LoadHealth) -> f64 {
+    let normal = health.normal.latency().quantile(0.95);
+    normal.map_or(1.0, |normal| (LATENCY_FACTOR * normal).max(normal + LATENCY_SECONDS))
+}
+
 /// Returns how the last seconds differ from normal, or `None` if they are healthy.
 pub(crate) fn find_symptom(health: &LoadHealth) -> Option<Symptom> {
     let ended = Tally::sum(health.seconds.values().map(|it| &it.ended));
@@ -82,7 +88,7 @@ pub(crate) fn find_symptom(health: &LoadHealth) -> Option<Symptom> {
         return Some(Symptom::Failures { share, cause: cause.unwrap_or_default() });
     }
     let normal = health.normal.latency().quantile(0.95);
-    let limit = normal.map_or(1.0, |normal| (LATENCY_FACTOR * normal).max(normal + LATENCY_SECONDS));
+    let limit = latency_limit(health);
     // A request that hangs counts nowhere until its timeout. Healthy ones are in flight for at most the limit.
     let due: f64 = health.seconds.values().map(|it| it.due as f64).sum();
     let in_flight = (due * limit / f64::from(HEALTHY_SECONDS)).ceil();

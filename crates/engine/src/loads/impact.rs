@@ -16,6 +16,7 @@ pub(super) struct Fault {
     from: i64,
     /// End of the step. Unset while it is active.
     until: Option<i64>,
+    is_examined: bool,
 }
 
 pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
@@ -24,10 +25,17 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     let faults = steps.filter_map(|(phase, step)| {
         let from = step.started_at?.timestamp_millis();
         let until = step.finished_at.map(|at| at.timestamp_millis());
-        let is_fault = plan.step(section.section, &phase.name, &step.name)?.action.injection().is_some();
-        is_fault.then(|| Fault { phase: phase.name.clone(), step: step.name.clone(), from, until })
+        let step_plan =
+            plan.step(section.section, &phase.name, &step.name).filter(|it| it.action.injection().is_some())?;
+        let is_examined = step_plan.load_recovery.as_ref().is_some_and(|recovery| recovery.is_examined);
+        Some(Fault { phase: phase.name.clone(), step: step.name.clone(), from, until, is_examined })
     });
     faults.collect()
+}
+
+/// Returns whether a fault with `recovery.examine` is active.
+pub(super) fn is_examining(faults: &[Fault]) -> bool {
+    faults.iter().any(|fault| fault.is_examined && fault.until.is_none())
 }
 
 /// Returns the sum of the times for which each fault was active within a period, in milliseconds.

@@ -7,6 +7,7 @@
 //!
 //! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
+pub(crate) mod course;
 pub(crate) mod health;
 mod impact;
 mod operations;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Decision, health, impact};
+use super::{Decision, course, health, impact};
 use crate::signals;
 use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause, path_of};
 use soak_api::checkpoint::{PhaseStatus, Worker};
@@ -136,7 +136,13 @@ impl Decision<'_, '_> {
             let is_in_fault = impact::overlap(self.faults, tick.from, tick.until) > 0;
             if let Some(health) = &mut self.load.health {
                 let due = if self.plan.spec.script().is_some() { 0 } else { tick.started.saturating_add(tick.dropped) };
-                health::add(health, tick, &Tally::sum(tick.requests.values()), due, is_in_fault);
+                let tally = Tally::sum(tick.requests.values());
+                health::add(health, tick, &tally, due, is_in_fault);
+                if impact::is_examining(self.faults) {
+                    course::add(health, tick, &tally, due);
+                } else {
+                    health.course.clear();
+                }
             }
             self.add_operations(tick, is_in_fault);
             match self.excuse_known_errors(tick) {

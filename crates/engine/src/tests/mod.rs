@@ -16,6 +16,7 @@ mod loads;
 mod messages;
 mod notifications;
 mod object_store;
+mod outages;
 mod plans;
 mod properties;
 mod release;

@@ -8,12 +8,15 @@ use super::checks::leaks;
 use crate::{Context, faults, monitor, signals};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState},
-    findings::{Finding, Incidents, MAX_STATUS_FINDINGS},
+    checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
+    findings::{FaultBehavior, Finding, Incidents, MAX_STATUS_FINDINGS, Outage},
     records::{AlertRecord, CycleRecord, Environment, LoadRecord, MonitorRecord, RunRef, SummaryRecord, Verdict},
-    spec::monitor::AlertPolicy,
+    spec::{monitor::AlertPolicy, step::InjectStep},
 };
-use soak_plan::{Plan, run::Trouble};
+use soak_plan::{
+    Plan,
+    run::{LoadRecovery, Trouble},
+};
 
 /// Returns the part of the record of a section that the status has.
 pub(crate) fn record(plan: &Plan, section: &SectionStatus, status: &RunState, now: DateTime<Utc>) -> CycleRecord {
@@ -38,10 +41,17 @@ pub(crate) fn record(plan: &Plan, section: &SectionStatus, status: &RunState, no
 /// Adds the failures and faults of a section.
 pub(crate) fn add_section(plan: &Plan, record: &CycleRecord, incidents: &mut Incidents) {
     soak_findings::add_section(incidents, record);
+    add_spec(plan, record.section, incidents);
+}
+
+/// Adds what only the spec says about the faults of a section, and about warnings.
+fn add_spec(plan: &Plan, section: SectionKind, incidents: &mut Incidents) {
+    incidents.policy.clone_from(&plan.criteria.policy);
     for fault in incidents.faults.iter_mut().map(|result| &mut result.fault) {
-        if let Some(template) =
-            plan.step(record.section, &fault.phase, &fault.step).and_then(|it| it.action.injection())
-        {
+        let Some(step) = plan.step(section, &fault.phase, &fault.step) else { continue };
+        if step.load_recovery.as_ref().is_some_and(LoadRecovery::is_outage) {
+            fault.behavior = Some(FaultBehavior::Outage);
+        } else if let Some(template) = step.action.injection() {
             fault.behavior = faults::behavior(Trouble::of(template));
         }
     }
@@ -63,9 +73,11 @@ pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) 
             cause: termination.cause.clone(),
         },
     );
-    let mut findings = soak_findings::find(&summarize(plan, status, verdict, context), &[]);
-    findings.truncate(MAX_STATUS_FINDINGS);
-    status.findings = findings;
+    let summary = summarize(plan, status, verdict, context);
+    status.findings = soak_findings::find(&summary, &[]);
+    status.findings.truncate(MAX_STATUS_FINDINGS);
+    status.warnings = soak_findings::find_warnings(&summary, &[]);
+    status.warnings.truncate(MAX_STATUS_FINDINGS);
 }
 
 /// Returns numbers that change with each event that can change the findings.
@@ -78,7 +90,16 @@ fn count_events(status: &RunState) -> impl PartialEq + use<> {
     let restarts = status.monitors().iter().flat_map(|it| &it.restarts).map(|restart| restart.seen_at).max();
     // A finding about an alert names the peers of a fault, which only its result has.
     let ended = steps.filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
-    (sections, ends, ended.count(), fired, restarts)
+    (sections, ends, ended.count(), fired, restarts, count_examined(status))
+}
+
+/// Returns the number of finished steps of the current section that have something for the rules.
+fn count_examined(status: &RunState) -> usize {
+    let steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
+    let has_result = |step: &StepStatus| {
+        [Outage::OUTPUT, InjectStep::HUNG_CONNECTIONS].iter().any(|it| step.outputs.contains_key(*it))
+    };
+    steps.filter(|step| step.state.is_final() && has_result(step)).count()
 }
 
 /// Returns the findings and gaps of a run that is about to end with a verdict.
@@ -124,6 +145,10 @@ fn summarize(plan: &Plan, status: &RunState, verdict: Verdict, context: &Context
         summary.history.add(&record);
         summary.cycles.completed += 1;
         summary.cycles.failed += u32::from(record.outcome == Outcome::Failed);
+    } else if let Some(section) = status.current_section.as_ref().filter(|_| count_examined(status) > 0) {
+        let incidents = summary.incidents.get_or_insert_default();
+        soak_findings::add_faults(incidents, &record(plan, section, status, context.now));
+        add_spec(plan, section.section, incidents);
     }
     summary
 }

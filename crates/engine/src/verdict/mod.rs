@@ -91,6 +91,9 @@ pub(super) fn evaluate(plan: &Plan, status: &RunState, context: &Context<'_>) ->
     let (reason, cause) = failure.clone().unwrap_or((Reason::CriteriaMet, Cause::Other));
     let verdict = soak_api::records::Verdict { phase: RunPhase::Failed, reason, message: String::new(), cause };
     let all = findings::find(plan, status, verdict, &from_spec, context);
+    // The errors of the rules fail no cycle and no check.
+    let of_rule = all.iter().find(|finding| soak_findings::is_of_rule(&finding.id));
+    let failure = failure.or_else(|| Some((Reason::CriteriaNotMet, of_rule?.source.clone())));
     let lacks_baseline =
         |gap: &Finding| check_of(gap, status).is_some_and(|it| checks::lacks_baseline(&it.evidence, status));
     let obstacles = all.iter().filter(|gap| gap.kind.prevents_success());

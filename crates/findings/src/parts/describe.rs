@@ -3,7 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{
-    COMPARISON, IDLE, LEAKS, Mark, NETWORK, Part, STEADY, name_of_phase, name_of_step, origin, repeated_faults,
+    COMPARISON, IDLE, LEAKS, Mark, NETWORK, OUTAGE, Part, STEADY, name_of_phase, name_of_step, origin, repeated_faults,
 };
 use crate::{
     Run,
@@ -112,6 +112,11 @@ impl<'a> Table<'a> {
         })
     }
 
+    /// Returns a few words for the first warning of a part.
+    fn warning(&self, name: &str) -> Option<String> {
+        self.describe_symptom(self.run.summary.warnings.iter().find(|warning| origin(warning) == Some(name))?)
+    }
+
     /// Returns a few words for a finding. Its own lines have the figures.
     fn describe_symptom(&self, finding: &Finding) -> Option<String> {
         let words = match finding.kind {
@@ -134,6 +139,9 @@ impl<'a> Table<'a> {
             FindingKind::Crash => "a pod crashed",
             FindingKind::OutOfMemory => "a pod ran out of memory",
             FindingKind::KilledByProbe => "a probe killed a pod",
+            FindingKind::RemovedByProbe => "a probe removed healthy pods",
+            FindingKind::GrowingQueue => "the memory keeps growing",
+            FindingKind::HungRequests => "requests hang",
             FindingKind::LogMatch => "a pod logged an error",
             FindingKind::ChangedResponse => "the new version responds differently",
             FindingKind::Regression => "slower or more expensive than before",
@@ -253,6 +261,7 @@ impl<'a> Table<'a> {
                 part(name, Mark::Skipped, "the service keeps no connection open")
             }
             (StepState::Succeeded, None) => part(name, Mark::Skipped, format!("{start}had no effect")),
+            (_, Some(_)) if let Some(symptom) = self.warning(name) => part(name, Mark::Warning, start + &symptom),
             (_, Some(seconds)) => part(name, Mark::Ok, format!("{start}recovered in {}", whole_seconds(seconds))),
             (_, None) => return None,
         })
@@ -310,8 +319,12 @@ impl<'a> Table<'a> {
 
     /// Returns one row for the faults that a finished test hasn't reached.
     pub(super) fn unreached(&self, rows: &[Part]) -> Option<Part> {
-        let is_shown =
-            |name: &str| rows.iter().any(|row| row.name == name || row.name == NETWORK && is_of_network(name));
+        let has_row = |name: &str| rows.iter().any(|row| row.name == name);
+        let is_shown = |name: &str| match name {
+            // The dependencies have their own table.
+            OUTAGE => has_row(NETWORK) || !self.steps(OUTAGE).is_empty(),
+            _ => has_row(name) || has_row(NETWORK) && is_of_network(name),
+        };
         let names: Vec<&str> = self.plan.faults.iter().map(String::as_str).filter(|name| !is_shown(name)).collect();
         let result = format!("not injected: {}", names.join(", "));
         (self.is_final() && !names.is_empty())

@@ -8,7 +8,7 @@ use crate::Run;
 use soak_api::{
     checkpoint::Cause,
     findings::{Finding, FindingKind},
-    records::{CycleRecord, SummaryRecord},
+    records::{CycleRecord, StepRecord, SummaryRecord},
     status::test_plan::TestPlan,
 };
 
@@ -18,6 +18,7 @@ const IDLE: &str = "idle";
 const LEAKS: &str = "leaks";
 const COMPARISON: &str = "comparison";
 const NETWORK: &str = "network faults";
+pub(crate) const OUTAGE: &str = "outage";
 const RESTART: &str = "restart";
 const KILL: &str = "kill";
 
@@ -38,6 +39,8 @@ pub enum Mark {
     Ok,
     /// A finding comes from the part.
     Failed,
+    /// A warning comes from the part.
+    Warning,
     /// The part says nothing about the service, because of a gap.
     Unclear,
     Skipped,
@@ -48,6 +51,7 @@ impl Mark {
         match self {
             Self::Ok => "ok",
             Self::Failed => "FAILED",
+            Self::Warning => "warning",
             Self::Unclear => "unclear",
             Self::Skipped => "skipped",
         }
@@ -71,9 +75,15 @@ pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord], findings: &[Find
     let mut all: Vec<Part> = periods(&FIRST_PERIODS).collect();
     all.extend(table.faults());
     all.extend(
-        [table.failure(BETWEEN), table.idle(), table.replacement(RESTART), table.replacement(KILL)]
-            .into_iter()
-            .flatten(),
+        [
+            table.failure(OUTAGE),
+            table.failure(BETWEEN),
+            table.idle(),
+            table.replacement(RESTART),
+            table.replacement(KILL),
+        ]
+        .into_iter()
+        .flatten(),
     );
     all.extend(periods(&LAST_PERIODS));
     all.extend([table.comparison(), table.leaks()].into_iter().flatten());
@@ -86,11 +96,17 @@ pub fn name_of_step<'a>(phase: &'a str, step: &'a str) -> &'a str {
     match (phase, step) {
         (_, "no-requests") => IDLE,
         (_, "reconnect") => BETWEEN,
+        ("outages", _) => OUTAGE,
         // A repair has the name of its fault, and a slash.
         ("client-faults" | "network-faults", _) => step.split_once('/').map_or(step, |(fault, _)| fault),
         ("replace", "restart" | "restarted" | "old-pods-stop") => RESTART,
         _ => name_of_phase(phase),
     }
+}
+
+/// Returns whether a step is the outage of a dependency that the service doesn't have. The spec is written before their number is known.
+pub fn is_spare_outage(phase: &str, step: &StepRecord) -> bool {
+    step.started_at.is_none() && name_of_step(phase, &step.name) == OUTAGE
 }
 
 pub(crate) fn name_of_phase(phase: &str) -> &'static str {
@@ -107,7 +123,7 @@ pub(crate) fn name_of_phase(phase: &str) -> &'static str {
 }
 
 /// Returns the part from which a finding or a gap comes, if that is known.
-fn origin(finding: &Finding) -> Option<&str> {
+pub(crate) fn origin(finding: &Finding) -> Option<&str> {
     match (finding.kind, &finding.source, finding.during.as_deref()) {
         (FindingKind::Leak, ..) => Some(LEAKS),
         (FindingKind::Spin, ..) => Some(IDLE),
@@ -122,5 +138,5 @@ fn origin(finding: &Finding) -> Option<&str> {
 
 /// Returns the faults of a plan that occur in each round.
 fn repeated_faults(plan: &TestPlan) -> impl Iterator<Item = &str> {
-    plan.faults.iter().map(String::as_str).filter(|name| ![RESTART, KILL].contains(name))
+    plan.faults.iter().map(String::as_str).filter(|name| ![OUTAGE, RESTART, KILL].contains(name))
 }

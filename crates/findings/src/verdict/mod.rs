@@ -36,9 +36,13 @@ pub fn tally(summary: &SummaryRecord, all: &[Finding]) -> String {
     let span = summary.started_at.zip(summary.finished_at).map(|(from, until)| (until - from).as_seconds_f64());
     let time = whole_seconds(span.unwrap_or(0.0));
     let until_then = if errors == 0 { String::new() } else { format!(", with {}", counted(errors, "error")) };
+    let warnings = match summary.warnings.len() as u64 {
+        0 => String::new(),
+        count => format!(" and {}", counted(count, "warning")),
+    };
     let result = match summary.verdict.phase {
-        RunPhase::Succeeded => format!("no errors in {time}"),
-        RunPhase::Failed => format!("{} in {time}", counted(errors, "error")),
+        RunPhase::Succeeded => format!("no errors{warnings} in {time}"),
+        RunPhase::Failed => format!("{}{warnings} in {time}", counted(errors, "error")),
         RunPhase::Aborted => return format!("interrupted after {time}{until_then}"),
         RunPhase::Inconclusive if span.is_none() => return "the test couldn't start".into(),
         RunPhase::Inconclusive => return format!("the test couldn't decide in {time}{until_then}"),

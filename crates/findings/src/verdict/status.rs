@@ -43,7 +43,10 @@ impl StatusMessage<'_> {
     }
 
     fn describe_test(&self) -> String {
-        let start = self.lead.map_or("the test has found nothing", |lead| &lead.message);
+        let start = self.lead.map_or(
+            if self.status.warnings.is_empty() { "the test has found nothing" } else { "the test has found no error" },
+            |lead| &lead.message,
+        );
         let others = self.all.iter().filter(|it| Some(*it) != self.lead);
         let (gaps, findings): (Vec<&Finding>, Vec<&Finding>) = others.partition(|it| it.kind.is_gap());
         let more = (!findings.is_empty()).then(|| format!("it has {}", counted(findings.len() as u64, "more finding")));

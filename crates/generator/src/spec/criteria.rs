@@ -10,6 +10,7 @@ use soak_api::{
     status::test_plan::LeftOut,
     text,
 };
+use soak_findings::is_of_rule;
 
 /// Lowest rate at which a minute has enough requests for the 99th percentile.
 const MIN_RATE_FOR_P99: u32 = 5;
@@ -76,6 +77,8 @@ impl Builder<'_> {
             checks,
             release: design.release.as_ref().map(|release| self.compare_release(release).into()),
             not_tested: not_tested.map(|part| text::cut(&part, text::MESSAGE)).collect(),
+            fail_on_warnings: design.options.fail_on_warnings,
+            ignore: design.options.ignore.iter().filter(|name| is_of_rule(name)).cloned().collect(),
             ..Criteria::default()
         }
     }

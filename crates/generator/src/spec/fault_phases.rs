@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    Builder, LOAD, escape,
+    Builder, LOAD, escape, outages,
     steps::{self, calm_phase, phase, sleep},
 };
 use crate::{
@@ -37,7 +37,8 @@ const EXPLANATION: [&str; 4] = [
 /// Returns the names of the phases in which requests may fail because of a fault.
 pub(super) fn names(faults: &Faults) -> Vec<&'static str> {
     let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
-    all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name).collect()
+    let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
+    repeated.chain(faults.outage.map(|_| outages::PHASE)).collect()
 }
 
 impl Builder<'_> {
@@ -63,6 +64,7 @@ impl Builder<'_> {
             network.steps.push(sleep("reconnect", RECONNECT_SECONDS));
             all.push(network);
         }
+        all.extend(self.outages(first));
         all.extend(self.calm_end(last));
         all
     }
@@ -72,15 +74,19 @@ impl Builder<'_> {
             self.comment(&format!("phases/{name}/steps/{}", fault.name), fault.description);
         }
         let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault)).collect();
-        let repair = Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) };
         (!steps.is_empty()).then(|| Phase {
             fault_policy: Some(FaultPolicy::Adaptive),
-            on_not_recovered: Some(repair.into()),
+            on_not_recovered: Some(self.repair().into()),
             ..phase(name, None, steps)
         })
     }
 
-    fn fault_step(&self, fault: &Fault) -> Step {
+    pub(super) fn repair(&self) -> Repair {
+        Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) }
+    }
+
+    /// Returns the template of an injection with its target and its recovery, but without a fault.
+    pub(super) fn fault_template(&self) -> Value {
         let (workload, most) = (self.design.workload, self.design.max_targets());
         let target = if workload.replicas() <= most {
             TargetSelector { percent: Some(100), ..self.pods() }
@@ -89,19 +95,33 @@ impl Builder<'_> {
         };
         let timeout = self.design.options.recovery_timeout;
         let recovery = Recovery { load: Some(LOAD.into()), timeout, ..Recovery::default() };
-        let mut template = json!({"target": target, "recovery": recovery});
+        json!({"target": target, "recovery": recovery})
+    }
+
+    /// Returns the fields of a `network` fault for all connections that the pods open.
+    pub(super) fn network(&self, connections: ConnectionFault) -> Value {
+        let mode = self.design.workload.network_mode.to_string();
+        let mut network = json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode});
+        if self.design.faults.outage.is_some() {
+            network["countTraffic"] = true.into();
+        }
+        network
+    }
+
+    fn fault_step(&self, fault: &Fault) -> Step {
+        let mut template = self.fault_template();
         match fault.action {
             Action::Connections(connections) => {
-                let mode = workload.network_mode.to_string();
-                template["network"] =
-                    json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode});
+                template["network"] = self.network(connections);
                 // Dead connections last until the load has recovered.
                 if connections != ConnectionFault::Dead {
                     template["duration"] = json!(OUTAGE);
+                } else if self.design.faults.outage.is_some() {
+                    template["recovery"]["examine"] = true.into();
                 }
             }
             Action::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
-            Action::Restart | Action::Kill => {}
+            Action::Outage | Action::Restart | Action::Kill => {}
         }
         steps::inject(fault.name, template)
     }

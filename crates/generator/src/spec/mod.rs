@@ -6,6 +6,7 @@ mod criteria;
 mod fault_phases;
 mod load;
 mod monitors;
+mod outages;
 mod phases;
 mod release_phases;
 mod steps;

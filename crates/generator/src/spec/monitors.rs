@@ -115,7 +115,12 @@ impl Builder<'_> {
             residues,
             force_collections: options.no_signals.then_some(false),
             profile_cpu: release.is_some() && self.design.has_load() && !options.no_signals,
-            ignore: options.ignore.iter().filter(|name| *name != "cpu").map(|name| escape(name)).collect(),
+            ignore: options
+                .ignore
+                .iter()
+                .filter(|name| *name != "cpu" && !soak_findings::is_of_rule(name))
+                .map(|name| escape(name))
+                .collect(),
             ..PodLeaksMonitor::default()
         };
         Monitor { interval, pod_leaks: Some(pods), ..named("pods") }

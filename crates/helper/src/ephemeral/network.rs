@@ -51,10 +51,11 @@ impl Network {
         if Utc::now() >= self.not_after.min(self.until) {
             return exit(ExitStatus::NotStarted, "the time to inject the fault has passed");
         }
-        let duration =
-            Duration::from_millis(self.duration_ms).min((self.until - Utc::now()).to_std().unwrap_or_default());
+        let counting_time = self.shape.counting_time();
+        let left = (self.until - Utc::now()).to_std().unwrap_or_default().saturating_sub(counting_time);
+        let duration = Duration::from_millis(self.duration_ms).min(left);
         let resolver = Resolver::read("/proc".as_ref(), std::process::id());
-        let until = || Utc::now() + duration + START_TIME;
+        let until = || Utc::now() + counting_time + duration + START_TIME;
         let fault = match self.shape.start(&self.key, &resolver, Capacity::IN_POD, until).await {
             Ok(fault) => fault,
             Err(error) => return exit(ExitStatus::NotStarted, &error.to_string()),

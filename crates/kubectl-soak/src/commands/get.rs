@@ -228,7 +228,8 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
     }
     let summary = soak_api::records::SummaryRecord::from_status(soak_api::records::RunRef::default(), &status);
     let missing = soak_findings::find_missing_parts(&summary, &[]);
-    for line in findings::lines(&status.findings.iter().cloned().chain(missing).collect::<Vec<_>>()) {
+    let lines = findings::lines(&status.findings.iter().cloned().chain(missing).collect::<Vec<_>>());
+    for line in lines.into_iter().chain(findings::warning_lines(&status.warnings)) {
         let _ = writeln!(text, "{}", format_line(&clean(&line), columns));
     }
     let section = if status.phase.is_final() { None } else { status.current_section.as_ref() };

@@ -46,8 +46,10 @@ struct Replay<'a> {
 
 /// Returns the final status of the run of a recording.
 pub fn replay(recording: &Recording) -> Result<RunState> {
-    let plan = Plan::parse(&recording.run.spec).map_err(|error| anyhow::anyhow!("the spec is invalid: {error}"))?;
     let mut run = recording.run.clone();
+    // The recording starts when the run has its mutex.
+    run.spec.mutex = None;
+    let plan = Plan::parse(&run.spec).map_err(|error| anyhow::anyhow!("the spec is invalid: {error}"))?;
     run.metadata.finalizers = Some(vec![FINALIZER.into()]);
     let mut replay = Replay {
         recording,
@@ -160,13 +162,12 @@ impl Replay<'_> {
         let since = attempt.injected_at.filter(|at| *at <= now);
         let unready = self.recording.unready_pods.iter().rfind(|(at, _)| *at <= now);
         let unready = unready.iter().flat_map(|(_, pods)| pods).filter(|pod| attempt.targets.contains(pod)).count();
-        let awaits_load =
-            self.plan.step(key.section, &key.phase, &key.step).is_some_and(|it| it.load_recovery.is_some());
+        let recovery = self.plan.step(key.section, &key.phase, &key.step).and_then(|it| it.load_recovery.as_ref());
         if let Some(end) = attempt.end.as_ref().filter(|end| end.at <= now) {
             let was_stopped = end.failure.as_ref().is_some_and(|failure| failure.reason == Reason::Aborted);
             if !was_stopped || self.stopped_steps.contains(key) {
                 let (failure, mut outputs) = (end.failure.clone(), end.outputs.clone());
-                if awaits_load {
+                if recovery.is_some() {
                     outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready.try_into()?));
                 }
                 let result = StepResult { failure, outputs, running_at: since, ..StepResult::default() };
@@ -175,7 +176,7 @@ impl Replay<'_> {
             ensure!(now - end.at <= TOLERANCE, "the run needs {} for longer than the recording", name(key));
         }
         let message = String::new();
-        if awaits_load && unready > 0 {
+        if recovery.is_some_and(|recovery| recovery.is_unready(unready, attempt.targets.len())) {
             return Ok(StepObservation::NotReady { since, message });
         }
         Ok(StepObservation::Running { since, message })

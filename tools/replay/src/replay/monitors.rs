@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::INTERVAL;
 use crate::recording::{Inspector, Recording};
@@ -12,6 +12,9 @@ use soak_plan::{
     Plan,
     monitor::{Inspections, MonitorObservation, MonitorPlan, Source, SubjectEvaluation},
 };
+
+/// Time that the operator needs to open the log of a new inspector.
+const OPENING_TIME: TimeDelta = TimeDelta::seconds(2);
 
 pub(super) struct Monitors<'a> {
     recording: &'a Recording,
@@ -82,6 +85,9 @@ impl<'a> Monitors<'a> {
 
 impl Log<'_> {
     fn read_until(&mut self, now: DateTime<Utc>) {
+        if self.recorded.lines.first().is_some_and(|(at, _)| now < *at + OPENING_TIME) {
+            return;
+        }
         for (at, line) in self.recorded.lines[self.read_lines..].iter().take_while(|(at, _)| *at <= now) {
             self.reader.add(line.clone(), *at);
             self.read_lines += 1;

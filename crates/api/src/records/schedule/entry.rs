@@ -46,6 +46,9 @@ pub struct HistoryEntry {
     /// Most important findings and gaps, without their details. Empty in the entries of older releases.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Finding>,
+    /// Most important warnings, without their details.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
     /// Statistics of the metrics, without their course within the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub metrics: Vec<MetricSummary>,
@@ -83,8 +86,9 @@ impl From<&SummaryRecord> for HistoryEntry {
             }
             check
         };
-        let findings = summary.findings.iter().take(MAX_STATUS_FINDINGS);
-        let findings = findings.map(|it| Finding { details: Vec::new(), ..it.clone() }).collect();
+        let shorten = |all: &[Finding]| {
+            all.iter().take(MAX_STATUS_FINDINGS).map(|it| Finding { details: Vec::new(), ..it.clone() }).collect()
+        };
         let message = text::cut(&text::without_colors(&summary.verdict.message), MAX_MESSAGE);
         Self {
             run: summary.run.clone(),
@@ -95,7 +99,8 @@ impl From<&SummaryRecord> for HistoryEntry {
             cycles: summary.cycles.clone(),
             success_rate: summary.success_rate,
             checks: summary.checks.iter().map(compact).collect(),
-            findings,
+            findings: shorten(&summary.findings),
+            warnings: shorten(&summary.warnings),
             metrics: summary.metrics.iter().map(|metric| MetricSummary { series: None, ..metric.clone() }).collect(),
             environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
             images: summary.tested_images(),
@@ -135,6 +140,7 @@ impl HistoryEntry {
             metrics: self.metrics.clone(),
             checks: self.checks.clone(),
             findings: self.findings.clone(),
+            warnings: self.warnings.clone(),
             environment: self.environment.clone().unwrap_or_default(),
             images: self.images.clone(),
             ..SummaryRecord::default()
@@ -167,6 +173,7 @@ impl HistoryEntry {
             || self.images.pop().is_some()
             || self.metrics.pop().is_some()
             || self.checks.pop().is_some()
+            || self.warnings.pop().is_some()
             || self.findings.pop().is_some()
     }
 

@@ -189,6 +189,7 @@ impl Truncate for SummaryRecord {
             self.history.faults.clear();
             (self.incidents, self.test) = (None, None);
             self.findings.truncate(1);
+            self.warnings.truncate(1);
             self.alerts.clear();
             self.monitors.clear();
             self.loads.clear();

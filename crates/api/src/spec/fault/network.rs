@@ -73,6 +73,9 @@ pub struct NetworkFault {
     /// Whether the cycle can succeed although the fault has affected no packet, as for a pod that calls nothing. The verdict then says so.
     #[serde(default, skip_serializing_if = "is_false")]
     pub allow_no_peers: bool,
+    /// Whether to count the traffic with each peer for 2s before the fault starts. Requires `connections`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub count_traffic: bool,
     /// Label selector for peers in the target's namespace. It doesn't include the address of their Service, for which `peerService` exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "selector::schema")]
@@ -225,6 +228,9 @@ impl FaultSpec for NetworkFault {
         if self.peer_count.is_some() && self.peer_selector.is_none() {
             return Some(("peerCount", "requires peerSelector".into()));
         }
+        if self.count_traffic && self.connections.is_none() {
+            return Some(("countTraffic", "requires connections".into()));
+        }
         if !self.except.is_empty() && !self.isolates() {
             return Some((
                 "except",
@@ -266,6 +272,7 @@ mod tests {
             (json!({"connections": "Stall", "delay": "1s"}), Some("connections")),
             (json!({"outgoing": true, "peerHosts": ["db"]}), Some("outgoing")),
             (json!({"delay": "200m"}), Some("delay")),
+            (json!({"delay": "1s", "countTraffic": true}), Some("countTraffic")),
             (json!({"jitter": "20ms"}), Some("jitter")),
             (json!({"loss": "0.1"}), Some("loss")),
             (json!({"loss": "NaN%"}), Some("loss")),

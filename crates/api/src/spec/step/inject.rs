@@ -56,6 +56,8 @@ impl InjectStep {
     pub const SHORTFALL: &str = "shortfall";
     /// Name of the output with the peers that a `network` fault has affected.
     pub const PEERS: &str = "peers";
+    /// Name of the output with the number of dead connections on which the targets have waited until the end of the fault.
+    pub const HUNG_CONNECTIONS: &str = "hungConnections";
     /// Name of the output with the time from the start to the end of the fault.
     pub const ACTIVE_SECONDS: &str = "activeSeconds";
     /// Name of the output with the number of faults that an entry with an `interval` has injected.

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::spec::step::InjectStep;
+
 /// Maximum number of peers that a `network` fault reports for each target.
 pub const MAX_REPORTED_PEERS: usize = 16;
 
@@ -24,6 +26,11 @@ pub struct FaultFigures {
     /// Peers whose packets a `network` fault has affected, such as `db:5432`. At most 16.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub peers: Vec<String>,
+    /// Traffic with the busiest peers before a fault with `countTraffic`. At most 12.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub traffic: Vec<PeerTraffic>,
+    /// Number of dead connections on which the target had waited for more than 65s when the fault ended.
+    pub hung_connections: Option<u64>,
     /// Name of the container of a service mesh that has opened the connections to these peers, or has accepted the clients.
     pub proxy: Option<String>,
     /// Peer whose pod was replaced by one with another address, to which the fault didn't apply.
@@ -40,6 +47,26 @@ pub struct FaultFigures {
     pub target_kills: Option<u64>,
     /// Number of times that the kernel has killed the process of the fault instead.
     pub stressor_kills: Option<u64>,
+}
+
+/// Traffic of a pod with one address.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PeerTraffic {
+    /// IP address and port of the peer.
+    pub peer: String,
+    /// Name of its Service or pod with the port, if that is in the namespace of the target.
+    pub name: Option<String>,
+    /// Number of open connections.
+    pub connections: u32,
+    /// Percentage of the tenths of a second that had a packet.
+    pub busy_percent: u32,
+}
+
+impl PeerTraffic {
+    /// Maximum number of peers of one target.
+    pub const MAX: usize = 12;
 }
 
 impl FaultFigures {
@@ -65,7 +92,8 @@ impl FaultFigures {
             packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills, ..
         } = *self;
         let counts = [packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills];
-        let all = Self::COUNTS.into_iter().zip(counts).chain([("filledBytes", self.filled_bytes)]);
+        let others = [("filledBytes", self.filled_bytes), (InjectStep::HUNG_CONNECTIONS, self.hung_connections)];
+        let all = Self::COUNTS.into_iter().zip(counts).chain(others);
         all.filter_map(|(name, value)| Some((name, value?)))
     }
 
@@ -88,6 +116,9 @@ impl FaultFigures {
             packets_dropped: sum(|it| it.packets_dropped),
             connections: sum(|it| it.connections),
             peers: peers.into_iter().cloned().collect(),
+            // The connections of several pods must not add up.
+            traffic: Vec::new(),
+            hung_connections: sum(|it| it.hung_connections),
             proxy: self.proxy.clone().or_else(|| other.proxy.clone()),
             replaced_peer: self.replaced_peer.clone().or_else(|| other.replaced_peer.clone()),
             clients: sum(|it| it.clients),

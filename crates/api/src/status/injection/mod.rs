@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Condition, Reason, status::condition::unobserved};
 
-pub use figures::{FaultFigures, MAX_REPORTED_PEERS, Shortfall};
+pub use figures::{FaultFigures, MAX_REPORTED_PEERS, PeerTraffic, Shortfall};
 pub use journal::{EntryState, JournalEntry, ObjectRef};
 pub use phase::InjectionPhase;
 pub use revert::{FaultObject, FieldChange, FillTask, HelperTask, NetworkTask, RevertAction, ToxicRef};

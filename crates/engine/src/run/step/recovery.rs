@@ -1,5 +1,8 @@
 //! Wait of an `inject` step until a load has recovered from its fault. Only the run sees the load, so the injection can't judge this.
 
+mod growth;
+mod hangs;
+mod outage;
 mod sentence;
 
 use std::collections::BTreeMap;
@@ -14,6 +17,7 @@ use crate::{
 use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
+    findings::Dependency,
     spec::{phase::RepairStrategy, step::InjectStep},
 };
 use soak_plan::{
@@ -56,18 +60,31 @@ pub(super) fn watch_active_fault(
     is_unready: bool,
     context: &mut Context<'_>,
 ) {
-    let Some(recovery) = input.plan.load_recovery.as_ref().filter(|it| it.trouble.lasts_until_recovery()) else {
+    let (Some(recovery), StepState::Active, Some(fault)) = (&input.plan.load_recovery, step.state, step.fault()) else {
         return;
     };
-    let (StepState::Active, Some(fault)) = (step.state, step.fault()) else { return };
-    let period = Period { from: fault.injected_at, until: fault.injected_at + recovery.timeout.as_chrono() };
-    let (name, value) = match judge(recovery, period, is_unready, step, context) {
-        Judgment::Recovered(seconds) => (InjectStep::LOAD_RECOVERY, OutputValue::Number(seconds)),
-        Judgment::NotRecovered(symptom) => (InjectStep::LOAD_SYMPTOM, OutputValue::Text(symptom)),
-        Judgment::Waiting | Judgment::Silent => return,
-    };
-    step.outputs.insert(name.into(), value);
-    stop(input, step, context);
+    if recovery.is_outage() && is_unready {
+        outage::note_unready(step, context.now);
+    }
+    if !recovery.trouble.lasts_until_recovery() {
+        return;
+    }
+    if !step.outputs.contains_key(InjectStep::LOAD_RECOVERY) {
+        let period = Period { from: fault.injected_at, until: fault.injected_at + recovery.timeout.as_chrono() };
+        let (name, value) = match judge(recovery, period, is_unready, step, context) {
+            Judgment::Recovered(seconds) => (InjectStep::LOAD_RECOVERY, OutputValue::Number(seconds)),
+            Judgment::NotRecovered(symptom) => (InjectStep::LOAD_SYMPTOM, OutputValue::Text(symptom)),
+            Judgment::Waiting | Judgment::Silent => return,
+        };
+        step.outputs.insert(name.into(), value);
+    }
+    // The wait takes a minute, and a second one would say nothing new.
+    let is_first = input.key.cycle <= 1 && step.earlier_faults() == 0;
+    let is_examined = recovery.is_examined && is_first && step.outputs.contains_key(InjectStep::LOAD_RECOVERY);
+    let health = context.loads.health.get(&recovery.load).filter(|_| is_examined);
+    if !health.is_some_and(|health| hangs::are_possible(health, fault.injected_at)) {
+        stop(input, step, context);
+    }
 }
 
 /// Adds the recovery to the result of an injection that has ended. Returns `None` while the step must wait.
@@ -85,6 +102,9 @@ pub(super) fn complete(
     let fault = StepFault::from_outputs(&result.outputs);
     let Some((recovery, fault)) = input.plan.load_recovery.as_ref().zip(fault) else { return Some(result) };
     let period = period(input, recovery, fault, &result.outputs);
+    if recovery.is_outage() && !is_stopped {
+        outage::complete(recovery, step, &mut result.outputs, (fault.injected_at, period.from), context);
+    }
     let unready = result.outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
     let judgment = match (step.outputs.get(InjectStep::LOAD_RECOVERY), step.outputs.get(InjectStep::LOAD_SYMPTOM)) {
         (Some(OutputValue::Number(seconds)), _) => Judgment::Recovered(*seconds),
@@ -109,7 +129,13 @@ pub(super) fn complete(
             result.outputs.insert(InjectStep::LOAD_RECOVERY.into(), OutputValue::Number(seconds));
             let unhealthy_at = context.loads.health.get(load).and_then(|it| it.unhealthy_at);
             let was_noticed = unhealthy_at > step.started_at.map(|at| at.timestamp_millis());
-            if !was_noticed && matches!(recovery.trouble, Trouble::Connections(_) | Trouble::OtherNetwork) {
+            // A service whose requests use a dependency and notice nothing tolerates the fault.
+            let is_tolerated = result.outputs.contains_key(InjectStep::PEERS)
+                && Dependency::read(&result.outputs).iter().any(|dependency| dependency.is_used);
+            if !was_noticed
+                && !is_tolerated
+                && matches!(recovery.trouble, Trouble::Connections(_) | Trouble::OtherNetwork)
+            {
                 // The shortfall of the injection says why, for example that the target has no connection.
                 let cause = match result.outputs.get(InjectStep::SHORTFALL) {
                     Some(OutputValue::Text(shortfall)) => shortfall.clone(),

@@ -9,13 +9,16 @@ use std::{
 };
 
 use super::{
+    census::{self, Census},
+    hangs::{self, Hangs},
     link::Link,
     packet::{Connection, Direction, Headers},
     queue::{Queue, Verdict},
     reset::Resets,
     table::Table,
 };
-use soak_api::status::injection::{FaultFigures, MAX_REPORTED_PEERS};
+use crate::sockets;
+use soak_api::status::injection::{FaultFigures, MAX_REPORTED_PEERS, PeerTraffic};
 
 /// Maximum time until the queue notices that it must stop.
 const IDLE_TIME: Duration = Duration::from_millis(50);
@@ -29,11 +32,33 @@ pub(super) struct Forwarder {
     client_ports: RangeInclusive<u16>,
     peers: BTreeSet<SocketAddr>,
     broken_packets: u64,
+    traffic: Vec<PeerTraffic>,
 }
 
 impl Forwarder {
     pub(super) const fn new(table: Table, queue: Queue, client_ports: RangeInclusive<u16>) -> Self {
-        Self { table, queue, client_ports, peers: BTreeSet::new(), broken_packets: 0 }
+        Self { table, queue, client_ports, peers: BTreeSet::new(), broken_packets: 0, traffic: Vec::new() }
+    }
+
+    /// Accepts all packets for a while, and counts those of the connections that the pod has opened. `open` are the current ones.
+    pub(super) fn count_traffic(&mut self, open: &[Connection]) -> io::Result<()> {
+        let (mut census, start, ports) = (Census::default(), Instant::now(), self.client_ports.clone());
+        let is_outgoing = |connection: &Connection| ports.contains(&connection.local.port());
+        while start.elapsed() < census::DURATION {
+            self.decide_burst(Some(start + census::DURATION), |_, headers| {
+                if is_outgoing(&headers.connection) {
+                    census.add_packet(headers.connection, start.elapsed());
+                }
+                Verdict::Accept
+            })?;
+        }
+        self.traffic = census.finish(open.iter().copied().filter(is_outgoing));
+        Ok(())
+    }
+
+    /// Sends the packets of some connections to the queue of a fault with dead connections.
+    pub(super) fn add_dead(&self, connections: &[Connection]) -> io::Result<()> {
+        self.table.add_dead(connections)
     }
 
     /// Passes packets through a link. At the end, accepts those that are left.
@@ -68,7 +93,14 @@ impl Forwarder {
     pub(super) fn silence(mut self, open: Vec<Connection>, is_stopping: &dyn Fn() -> bool) -> io::Result<FaultFigures> {
         let count = open.len();
         let mut dead = BTreeSet::from_iter(open);
+        let (mut hangs, mut read_at) = (Hangs::default(), Instant::now());
         while !is_stopping() {
+            if read_at.elapsed() >= hangs::INTERVAL && !dead.is_empty() {
+                read_at = Instant::now();
+                let waiting = sockets::connections().filter(sockets::Socket::is_waiting);
+                let waiting = waiting.map(|socket| Connection { local: socket.local, remote: socket.remote });
+                hangs.update(waiting.filter(|connection| dead.contains(connection)), read_at);
+            }
             self.decide_burst(None, |table, headers| {
                 // A new connection can get the ports of a dead one that the pod has given up.
                 if headers.opens() && dead.remove(&headers.connection) {
@@ -77,6 +109,7 @@ impl Forwarder {
                 if dead.contains(&headers.connection) { Verdict::Drop } else { Verdict::Accept }
             })?;
         }
+        let hung_connections = hangs.count(Instant::now());
         let mut resets = Resets::new(dead.iter().copied());
         while let Some(due_at) = resets.due_at() {
             self.decide_burst(Some(due_at), |_, headers| {
@@ -84,7 +117,7 @@ impl Forwarder {
             })?;
             resets.advance();
         }
-        self.finish_broken(count)
+        Ok(FaultFigures { hung_connections, ..self.finish_broken(count)? })
     }
 
     fn wait_until(&self, due_at: Option<Instant>) -> io::Result<()> {
@@ -132,7 +165,7 @@ impl Forwarder {
             self.queue.accept_until(packet.id)?;
         }
         let describe = |peer: &SocketAddr| if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
-        Ok(FaultFigures { peers: self.peers.iter().map(describe).collect(), ..figures })
+        Ok(FaultFigures { peers: self.peers.iter().map(describe).collect(), traffic: self.traffic, ..figures })
     }
 }
 

@@ -2,8 +2,10 @@
 //!
 //! This folder may use the network of a pod, and its name servers.
 
+mod census;
 mod expressions;
 mod forward;
+mod hangs;
 mod link;
 mod netlink;
 mod packet;
@@ -12,7 +14,7 @@ mod reset;
 mod table;
 mod traffic;
 
-use std::{collections::BTreeSet, fmt, io, str::FromStr};
+use std::{collections::BTreeSet, fmt, io, str::FromStr, time::Duration};
 
 use chrono::{DateTime, TimeDelta, Utc};
 use clap::{Args, ValueEnum};
@@ -64,6 +66,9 @@ pub struct Shape {
     /// Way in which connections break. The impairment is then ignored.
     #[arg(long = "break")]
     pub breaks: Option<Break>,
+    /// Whether to count the traffic with each server before the fault starts.
+    #[arg(long)]
+    pub count_traffic: bool,
     #[command(flatten)]
     pub impairment: Impairment,
 }
@@ -106,6 +111,11 @@ pub(crate) fn is_active(key: &str) -> io::Result<bool> {
 }
 
 impl Shape {
+    /// Returns the time for which [`start`](Self::start) only counts packets.
+    pub(crate) const fn counting_time(&self) -> Duration {
+        if self.count_traffic { census::DURATION } else { Duration::ZERO }
+    }
+
     /// Starts the fault in the network of this thread. `until` returns its latest end, and is called after names are resolved.
     pub(crate) async fn start(
         self,
@@ -115,7 +125,7 @@ impl Shape {
         until: impl FnOnce() -> DateTime<Utc>,
     ) -> io::Result<Background> {
         let traffic = self.resolve(resolver).await?;
-        let Self { breaks, impairment, both_directions, .. } = self;
+        let Self { breaks, impairment, both_directions, count_traffic, .. } = self;
         let number = 0x8000 | u16::try_from(table_id(key) & 0x7fff).unwrap_or(0);
         let splits = impairment.loss > 0.0 || impairment.bits_per_second.is_some();
         let queue = Queue::open(number, splits, capacity).map_err(table::lacks("the module nfnetlink_queue"))?;
@@ -124,11 +134,19 @@ impl Shape {
         let includes_sent = both_directions || breaks.is_some();
         let table =
             Table::create(&table_name(key), &Rules { traffic: &traffic, queue: number, includes_sent, breaks, until })?;
-        let open = if breaks.is_some() { open_connections(&traffic) } else { Vec::new() };
-        if breaks == Some(Break::Dead) {
-            table.add_dead(&open)?;
+        let mut forwarder = Forwarder::new(table, queue, sockets::client_ports());
+        let queue_open_connections = |forwarder: &Forwarder| {
+            let open = open_connections(&traffic);
+            if breaks == Some(Break::Dead) {
+                forwarder.add_dead(&open)?;
+            }
+            io::Result::Ok(open)
+        };
+        if count_traffic {
+            let open = queue_open_connections(&forwarder)?;
+            forwarder.count_traffic(&open)?;
         }
-        let forwarder = Forwarder::new(table, queue, sockets::client_ports());
+        let open = if breaks.is_some() { queue_open_connections(&forwarder)? } else { Vec::new() };
         Background::start(move |is_stopping| match breaks {
             None => forwarder.impair(Link::new(impairment, capacity, fastrand::Rng::new()), is_stopping),
             Some(Break::Reset) => forwarder.refuse(open, is_stopping),

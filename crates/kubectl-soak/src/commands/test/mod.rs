@@ -60,8 +60,13 @@ pub(super) struct Options {
 }
 
 pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Options { workload, shape, consent, timeout, report, verbose } = options;
-    let Prepared { plan, objects } = preparation::prepare(cluster, &workload, &shape).await?;
+    let Options { workload, mut shape, consent, timeout, report, verbose } = options;
+    let mut prepared = preparation::prepare(cluster, &workload, &shape).await?;
+    if let (None, Some(shorter)) = (shape.options.duration, preparation::shorten(&prepared.plan, timeout)) {
+        shape.options.duration = Some(shorter);
+        prepared = preparation::prepare(cluster, &workload, &shape).await?;
+    }
+    let Prepared { plan, objects } = prepared;
     if let Some(label) = &plan.required_label {
         consent::check_label(cluster, label).await?;
     }

@@ -37,6 +37,8 @@ const LABEL_OPTION: &str = "--injection-namespace-label=";
 const PLANNING_TIME: Duration = Duration::from_secs(90);
 /// Time after which the operator deletes a run that has only served to get the plan, if this command can't.
 const PLAN_TTL: &str = "5m";
+/// Time by which the test of a healthy service can exceed its plan, because it repeats faults or waits for timeouts.
+const OVERTIME: Duration = Duration::from_mins(5);
 
 pub(super) struct Prepared<'a> {
     pub(super) plan: TestPlan,
@@ -56,6 +58,12 @@ pub(super) async fn prepare<'a>(
     };
     prepared.objects.check().await?;
     Ok(prepared)
+}
+
+/// Returns the duration of a test without its outages, if a timeout has no room for them.
+pub(super) fn shorten(plan: &TestPlan, timeout: Option<soak_api::Duration>) -> Option<soak_api::Duration> {
+    let [duration, outages, timeout] = [plan.duration?, plan.outage_time?, timeout?].map(soak_api::Duration::as_std);
+    (timeout < duration + OVERTIME).then(|| soak_api::Duration::from_secs(duration.saturating_sub(outages).as_secs()))
 }
 
 /// Returns whether the account exists. One with a Role of its name is that of `init` for a workload with the name `test`.

@@ -17,11 +17,15 @@ use crate::{
 use soak_api::{
     RunState,
     checkpoint::{RunPhase, StepState},
+    findings::Finding,
     format,
     records::{CycleRecord, Environment, RunRef, SummaryRecord},
     text::{self, printable},
 };
-use soak_findings::parts::{self, Mark, Part};
+use soak_findings::{
+    dependencies,
+    parts::{self, Mark, Part},
+};
 
 /// Time after the end of a part in which a crash or a failed request still belongs to it.
 const AFTERMATH: TimeDelta = TimeDelta::seconds(12);
@@ -93,26 +97,27 @@ impl Transcript {
         let style = match mark {
             Mark::Ok => GOOD,
             Mark::Failed => BAD,
-            Mark::Unclear | Mark::Skipped => DOUBTFUL,
+            Mark::Warning | Mark::Unclear | Mark::Skipped => DOUBTFUL,
         };
         (self.printed.insert(name.clone(), *mark) != Some(*mark)).then(|| row(style, mark.as_str(), name, result))
     }
 
-    /// Returns the remaining parts, the operations of a release, and the findings. A handwritten run has only the findings.
+    /// Returns the remaining parts, the tables, and the findings. A handwritten run has no parts.
     pub(super) fn finish(&mut self, report: &Report, records: &RunRecords) -> Vec<String> {
         let test = sentences::test_result(report, records);
         let mut lines: Vec<String> = test.iter().flat_map(|test| &test.parts).filter_map(|it| self.add(it)).collect();
         if test.is_some() {
             lines.extend(describe_operations(report));
         }
-        for (index, finding) in report.findings.iter().enumerate() {
-            // Warnings are short, and share a paragraph.
-            if index == 0 || !report.findings[index - 1].kind.is_gap() {
-                lines.push(String::new());
-            }
-            lines.extend(findings::styled_block(finding));
-        }
-        lines.extend(report.findings.iter().any(|it| !it.kind.is_gap()).then(String::new));
+        lines.extend(describe_dependencies(records));
+        let (gaps, errors): (Vec<&Finding>, Vec<&Finding>) = report.findings.iter().partition(|it| it.kind.is_gap());
+        let mut paragraphs: Vec<Vec<String>> = errors.into_iter().map(findings::styled_block).collect();
+        paragraphs.extend(report.warnings.iter().map(findings::styled_warning));
+        let has_findings = !paragraphs.is_empty();
+        // Gaps are short, and share a paragraph.
+        paragraphs.extend((!gaps.is_empty()).then(|| gaps.into_iter().flat_map(findings::styled_block).collect()));
+        lines.extend(paragraphs.into_iter().flat_map(|paragraph| [String::new()].into_iter().chain(paragraph)));
+        lines.extend(has_findings.then(String::new));
         lines
     }
 }
@@ -124,14 +129,22 @@ fn row(style: Style, mark: &str, name: &str, result: &str) -> String {
 /// Returns the table that compares the operations of a release.
 fn describe_operations(report: &Report) -> Vec<String> {
     let table = report::operation_table(report);
-    if table.rows.is_empty() {
+    let titles = ["operation"].into_iter().chain(table.columns.iter().map(|title| &**title));
+    align(titles, table.rows.into_iter().map(|row| [vec![row.name], row.cells].concat()).collect())
+}
+
+/// Returns the table that says what the service does without each dependency.
+fn describe_dependencies(records: &RunRecords) -> Vec<String> {
+    align(dependencies::TITLES.into_iter(), sentences::dependencies(records).into_iter().map(Vec::from).collect())
+}
+
+/// Returns an empty line and the lines of a table, or nothing if it has no rows.
+fn align<'a>(titles: impl Iterator<Item = &'a str>, rows: Vec<Vec<String>>) -> Vec<String> {
+    if rows.is_empty() {
         return Vec::new();
     }
-    let titles =
-        ["operation"].into_iter().chain(table.columns.iter().map(|title| &**title)).map(str::to_owned).collect();
     let cut = |cells: Vec<String>| cells.iter().map(|cell| text::cut(cell, MAX_RESULT)).collect();
-    let rows = table.rows.into_iter().map(|row| cut([vec![row.name], row.cells].concat()));
-    let rows: Vec<Vec<String>> = [titles].into_iter().chain(rows).collect();
+    let rows: Vec<Vec<String>> = [titles.map(str::to_owned).collect()].into_iter().chain(rows).map(cut).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let line = |row: &Vec<String>| {
         let cells: Vec<String> = row.iter().enumerate().map(|(at, cell)| format!("{cell:<0$}", width(at))).collect();

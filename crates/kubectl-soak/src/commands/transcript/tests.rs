@@ -77,6 +77,45 @@ fn reports_start_with_same_table_and_name_command() {
     assert!(file("report.html").contains("<pre>kubectl soak test ") && !file("report.html").contains("soak rerun"));
 }
 
+#[test]
+fn terminal_and_reports_have_dependencies_and_warnings() {
+    let mut records = read("success");
+    let summary = records.summary.as_mut().unwrap();
+    let growth = json!({"bytesPerSecond": 2 << 20, "limit": 256 << 20, "secondsToLimit": 120});
+    let outage = json!({
+        "phase": "outages", "step": "outage-1", "behavior": "Outage", "slowestRecoverySeconds": 2,
+        "dependency": {"name": "db:5432", "connections": 25, "isUsed": true}, "outage": {"requests": "Succeed", "growth": growth},
+    });
+    summary.incidents.as_mut().unwrap().faults.push(serde_json::from_value(outage).unwrap());
+    summary.warnings = soak_findings::find_warnings(summary, &[]);
+    let lines = transcript(&records);
+    assert_eq!(
+        lines[12..16],
+        [
+            "",
+            "  Dependency   Connections per pod   While it is down                    Recovery",
+            "  db:5432      up to 25              requests succeed; memory +2 MiB/s   2 s",
+            "",
+        ]
+    );
+    assert!(lines[16].starts_with("warning[growing-queue/db:5432]: "), "{}", lines[16]);
+    assert_eq!(lines.last().unwrap(), "Succeeded: no errors and 1 warning in 8 min 40 s.");
+    let files = report::render_files(&report::create_report(&records, None), &records, None).unwrap();
+    for (name, text) in files.iter().filter(|(name, _)| ["report.html", "report.md"].contains(name)) {
+        assert!(["up to 25", "Warnings", "an outage of 2 min would"].iter().all(|it| text.contains(it)), "{name}");
+    }
+}
+
+#[test]
+fn part_with_warning_is_not_ok() {
+    let mut records = read("success");
+    let summary = records.summary.as_mut().unwrap();
+    let mut faults = summary.incidents.iter_mut().flat_map(|it| &mut it.faults);
+    faults.find(|it| it.fault.step == "dead-connections").unwrap().hung_connections = Some(2);
+    summary.warnings = soak_findings::find_warnings(summary, &[]);
+    assert_eq!(transcript(&records)[7], "  warning  dead-connections    db:5432, requests hang");
+}
+
 /// Returns the status of a test whose restart has ended.
 fn after_restart(lost_requests: u64) -> RunState {
     let at = DateTime::<Utc>::UNIX_EPOCH;

@@ -375,6 +375,9 @@ pub struct Report {
     /// Findings and then gaps, the most important one first.
     #[serde(default)]
     pub findings: Vec<Finding>,
+    /// Warnings, which don't change the verdict.
+    #[serde(default)]
+    pub warnings: Vec<Finding>,
     /// Comparison with the earlier runs of the schedule. Only set for a failed run of a schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recurrence: Option<Recurrence>,

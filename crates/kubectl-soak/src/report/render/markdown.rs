@@ -9,13 +9,13 @@ use super::{
 use crate::report::{
     document::{ComparisonReport, FailureGroup, MetricReport, Report},
     records::RunRecords,
-    sentences::{comparison, drifts, format, notes::notes, test_result, unresolved_alert, verdict_name},
+    sentences::{comparison, dependencies, drifts, format, notes::notes, test_result, unresolved_alert, verdict_name},
 };
 use soak_api::{
     checkpoint::{CheckStatus, RunPhase},
     findings::Finding,
 };
-use soak_findings::{parts::Part, words::sentence};
+use soak_findings::{dependencies::TITLES, parts::Part, words::sentence};
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 25;
@@ -64,10 +64,12 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
         }
         add_line(&mut out, format_args!(""));
     }
+    add_dependencies(&mut out, run);
     if let Some(search) = report.search() {
         add_line(&mut out, format_args!("To find the first bad value: `{}`\n", escape_code(search)));
     }
     add_findings(&mut out, "Findings", report.findings.iter().filter(|it| !it.kind.is_gap()));
+    add_findings(&mut out, "Warnings", report.warnings.iter());
     add_findings(&mut out, "Not tested", report.findings.iter().filter(|it| it.kind.is_gap()));
     add_table(&mut out, "operation", &table::operation_table(report), MAX_OPERATIONS);
     if test.is_some() {
@@ -108,6 +110,18 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
 fn add_line(out: &mut String, text: std::fmt::Arguments<'_>) {
     // Writing to a string can't fail.
     let _ = writeln!(out, "{text}");
+}
+
+fn add_dependencies(out: &mut String, run: &RunRecords) {
+    let rows = dependencies(run);
+    if rows.is_empty() {
+        return;
+    }
+    add_line(out, format_args!("| {} |\n| --- | --- | --- | --- |", TITLES.join(" | ")));
+    for row in rows.iter().take(MAX_ROWS) {
+        add_line(out, format_args!("| {} |", row.each_ref().map(|cell| escape(cell)).join(" | ")));
+    }
+    add_line(out, format_args!(""));
 }
 
 fn add_findings<'a>(out: &mut String, title: &str, all: impl Iterator<Item = &'a Finding>) {

@@ -47,6 +47,7 @@ pub(super) fn add(report: &mut Report, run: &RunRecords) {
     report.findings = findings(run);
     report.summary = verdict::describe_statistics(&report.cycles, report.success_rate, &report.checks);
     let (summary, sections) = (summary(run), run.sections().collect::<Vec<_>>());
+    report.warnings.clone_from(&summary.warnings);
     report.cause = headline(&summary, &sections, &report.findings);
     report.findings.extend(soak_findings::find_missing_parts(&summary, &sections));
     if summary.test.is_none() {
@@ -55,6 +56,11 @@ pub(super) fn add(report: &mut Report, run: &RunRecords) {
     if let Some(recurrence) = &report.recurrence {
         report.cause = words::extend(&report.cause, &recurrence.describe());
     }
+}
+
+/// Returns the rows of the table of dependencies.
+pub(crate) fn dependencies(run: &RunRecords) -> Vec<[String; 4]> {
+    soak_findings::dependencies::rows(&summary(run), &run.sections().collect::<Vec<_>>())
 }
 
 /// Returns the verdict in one or two words.

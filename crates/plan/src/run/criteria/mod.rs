@@ -19,6 +19,7 @@ use crate::{
 use checks::Metrics;
 use soak_api::{
     SoakRunSpec,
+    findings::RulePolicy,
     spec::criteria::{Baseline, Coverage, Criteria, EarlyStop, MAX_CHECKS, MAX_COVERAGE, MAX_NOT_TESTED, Statistic},
 };
 use soak_expr::Condition;
@@ -47,6 +48,8 @@ pub struct CriteriaPlan {
     pub release: Option<ReleasePlan>,
     /// Parts of a soak that the spec leaves out.
     pub not_tested: Vec<String>,
+    /// Changes to the results of the rules for warnings. Unset without any.
+    pub policy: Option<RulePolicy>,
 }
 
 /// Parsed coverage condition.
@@ -100,6 +103,8 @@ impl CriteriaPlan {
             baseline,
             release,
             not_tested,
+            fail_on_warnings,
+            ignore,
         } = &spec.criteria;
         if not_tested.len() > MAX_NOT_TESTED {
             return Err(PlanError::new("spec.criteria.notTested", format!("must have at most {MAX_NOT_TESTED} items")));
@@ -129,6 +134,8 @@ impl CriteriaPlan {
             baseline: baseline.clone(),
             release,
             not_tested: not_tested.iter().map(|part| soak_api::text::cut(part, soak_api::text::MESSAGE)).collect(),
+            policy: (*fail_on_warnings || !ignore.is_empty())
+                .then(|| RulePolicy { fail_on_warnings: *fail_on_warnings, ignore: ignore.clone() }),
         };
         let rate = parsed.min_success_rate.is_some();
         let missing = match early_stop {

@@ -26,6 +26,8 @@ pub struct LoadRecovery {
     pub load: String,
     pub timeout: Duration,
     pub trouble: Trouble,
+    /// Whether the run also examines what the service does during the fault.
+    pub is_examined: bool,
 }
 
 /// Kind of a fault, as far as the recovery depends on it.
@@ -65,11 +67,24 @@ impl LoadRecovery {
                 "must be a duration such as 90s, because the run waits for a load",
             )
         })?;
-        Ok(Some(Self {
-            load: load.into(),
-            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
-            trouble: Trouble::of(template),
-        }))
+        let (trouble, is_examined) = (Trouble::of(template), template["recovery"]["examine"] == true);
+        if is_examined && !matches!(trouble, Trouble::Connections(ConnectionFault::Reset | ConnectionFault::Dead)) {
+            return Err(PlanError::new(
+                format!("{path}.recovery.examine"),
+                "requires network.connections: Reset or Dead",
+            ));
+        }
+        Ok(Some(Self { load: load.into(), timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), trouble, is_examined }))
+    }
+
+    /// Returns whether the fault is the outage of a dependency, during which the run examines the service.
+    pub const fn is_outage(&self) -> bool {
+        self.is_examined && matches!(self.trouble, Trouble::Connections(ConnectionFault::Reset))
+    }
+
+    /// Returns whether an active fault counts as not ready. Dead connections last until each target is ready, and an outage notes when none is.
+    pub const fn is_unready(&self, unready: usize, targets: usize) -> bool {
+        unready > 0 && (unready == targets || !self.is_outage())
     }
 
     /// Removes from the spec of an injection what only the run can judge.
@@ -78,6 +93,7 @@ impl LoadRecovery {
         let Some(spec) = template.as_object_mut() else { return };
         let Some(recovery) = spec.get_mut("recovery").and_then(Value::as_object_mut) else { return };
         recovery.remove("load");
+        recovery.remove("examine");
         if recovery.keys().all(|field| field == "timeout") {
             spec.remove("recovery");
         }
@@ -123,7 +139,8 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
         if step.repair == Some(RepairRole::Replacement(RepairStrategy::Careful)) {
-            step.load_recovery = of_fault.take().map(|it| LoadRecovery { trouble: Trouble::Other, ..it });
+            step.load_recovery =
+                of_fault.take().map(|it| LoadRecovery { trouble: Trouble::Other, is_examined: false, ..it });
         }
         of_fault.clone_from(&step.load_recovery);
         if let Some(recovery) = &step.load_recovery {

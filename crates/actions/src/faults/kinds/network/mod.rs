@@ -159,6 +159,7 @@ fn queue_arguments(
         None if fault.impairment_field().is_some() => {}
         None | Some(ConnectionFault::Stall) => arguments.extend(["--loss=1", "--both-directions"].map(String::from)),
     }
+    arguments.extend(fault.count_traffic.then(|| "--count-traffic".into()));
     arguments.extend(impairments.into_iter().flatten());
     Ok(arguments)
 }

@@ -16,7 +16,7 @@ use crate::{
 };
 use soak_api::{
     spec::fault::{ConnectionFault, Fault, NetworkFault},
-    status::injection::{FaultFigures, JournalEntry, MAX_REPORTED_PEERS},
+    status::injection::{FaultFigures, JournalEntry, MAX_REPORTED_PEERS, PeerTraffic},
     text,
 };
 use soak_helper::{Peer, Prefix};
@@ -25,6 +25,8 @@ use soak_helper::{Peer, Prefix};
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum length of a peer in bytes. A tenant's cluster can report any string.
 const MAX_PEER_BYTES: usize = 80;
+/// Maximum length of the name of a dependency in bytes. The outputs of a step list all of them, and the end of a name has its port.
+const MAX_NAME_BYTES: usize = 48;
 
 /// Names the peers of a `network` fault that has ended, and finds one that was replaced. What can't be read stays as it is.
 pub(crate) async fn explain_figures(
@@ -35,6 +37,8 @@ pub(crate) async fn explain_figures(
     if let Some(figures) = figures {
         figures.peers = figures.peers.iter().take(MAX_REPORTED_PEERS).map(|it| text::cut(it, MAX_PEER_BYTES)).collect();
         (figures.proxy, figures.replaced_peer) = (None, None);
+        figures.traffic.retain(|it| it.name.is_none() && it.peer.len() <= MAX_PEER_BYTES);
+        figures.traffic.truncate(PeerTraffic::MAX);
     }
     let Some(Fault::Network(fault)) = ctx.plan.map(|plan| &plan.fault) else { return };
     let mut explained = figures.clone().unwrap_or_default();
@@ -65,11 +69,14 @@ async fn explain(
             figures.replaced_peer = find_replaced(&before, &now, figures).map(|it| format!("{}{service}", it.address));
         }
     }
-    if !figures.peers.is_empty() {
+    if !figures.peers.is_empty() || !figures.traffic.is_empty() {
         let neighbors = Neighbors::read(&client.client, &client.namespace).await?;
         let names: BTreeSet<String> =
             figures.peers.iter().map(|it| neighbors.name(it).unwrap_or_else(|| it.clone())).collect();
         figures.peers = names.into_iter().collect();
+        for traffic in &mut figures.traffic {
+            traffic.name = neighbors.name(&traffic.peer).map(|name| text::tail(&name, MAX_NAME_BYTES).to_owned());
+        }
     }
     Ok(())
 }

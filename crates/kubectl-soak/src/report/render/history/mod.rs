@@ -50,6 +50,8 @@ struct Document<'a> {
     failures: Vec<FailureGroup<'a>>,
     /// Runs with each finding. `cause` is its ID.
     findings: Vec<FailureGroup<'a>>,
+    /// The same for each warning.
+    warnings: Vec<FailureGroup<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     recurrence: Option<Recurrence>,
 }
@@ -61,6 +63,7 @@ impl<'a> Nights<'a> {
             runs: self.entries,
             failures: self.failures(),
             findings: self.findings(),
+            warnings: self.warnings(),
             recurrence: self.recurrence(),
         }
     }
@@ -79,7 +82,9 @@ impl<'a> Nights<'a> {
         let rows: Vec<_> = self.entries.iter().enumerate().map(row).collect();
         let mut parts = vec![format_table(&["RUN", "CREATED", "VERDICT", "CHANGED", "CAUSE"], &rows)];
         let group = |it: FailureGroup<'_>| vec![it.cause, it.runs.to_string(), name(it.first), name(it.last)];
-        for (title, groups) in [("FAILURE", self.failures()), ("FINDING", self.findings())] {
+        for (title, groups) in
+            [("FAILURE", self.failures()), ("FINDING", self.findings()), ("WARNING", self.warnings())]
+        {
             let rows: Vec<_> = groups.into_iter().map(group).collect();
             if !rows.is_empty() {
                 parts.push(format_table(&[title, "RUNS", "FIRST", "LAST"], &rows));
@@ -107,9 +112,21 @@ impl<'a> Nights<'a> {
 
     /// Returns the runs with each finding, the latest first.
     fn findings(self) -> Vec<FailureGroup<'a>> {
+        self.group_by_id(HistoryEntry::defects)
+    }
+
+    /// Returns the runs with each warning, the latest first.
+    fn warnings(self) -> Vec<FailureGroup<'a>> {
+        self.group_by_id(|entry| entry.warnings.iter())
+    }
+
+    fn group_by_id<I>(self, findings_of: impl Fn(&'a HistoryEntry) -> I) -> Vec<FailureGroup<'a>>
+    where
+        I: Iterator<Item = &'a soak_api::findings::Finding>,
+    {
         let mut groups: Vec<FailureGroup<'a>> = Vec::new();
         for entry in self.entries.iter().rev() {
-            for finding in entry.defects() {
+            for finding in findings_of(entry) {
                 match groups.iter_mut().find(|group| group.cause == finding.id) {
                     Some(group) => (group.runs, group.first) = (group.runs + 1, entry),
                     None => groups.push(FailureGroup { cause: finding.id.clone(), runs: 1, first: entry, last: entry }),

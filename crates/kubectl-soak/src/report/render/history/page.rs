@@ -38,7 +38,7 @@ impl<'a> Nights<'a> {
         };
         let group = |FailureGroup { cause, runs, first, last }| context! { cause, runs, first => night(first), last => night(last) };
         let finding = |it: FailureGroup<'a>| {
-            let own = it.last.defects().find(|finding| finding.id == it.cause);
+            let own = it.last.defects().chain(&it.last.warnings).find(|finding| finding.id == it.cause);
             context! { sentence => own.map(|finding| words::sentence(&finding.message)), ..group(it) }
         };
         let date = |runs: &[HistoryEntry]| context! { span => runs.len(), label => self.label(&runs[0]) };
@@ -61,6 +61,7 @@ impl<'a> Nights<'a> {
             checks => self.check_rows(),
             failures => self.failures().into_iter().map(group).collect::<Vec<_>>(),
             findings => self.findings().into_iter().map(finding).collect::<Vec<_>>(),
+            warnings => self.warnings().into_iter().map(finding).collect::<Vec<_>>(),
             figures => self.figures(),
             version => env!("CARGO_PKG_VERSION"),
         })?;

@@ -18,7 +18,7 @@ use crate::report::{
     analyze::series::series,
     document::Report,
     records::RunRecords,
-    sentences::{TestResult, format, notes::notes, test_result, verdict_name},
+    sentences::{TestResult, dependencies, format, notes::notes, test_result, verdict_name},
 };
 use soak_api::{checkpoint::RunPhase, records::CycleRecord};
 use soak_findings::parts::{Mark, Part};
@@ -65,6 +65,9 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
         notes => notes(report, run),
         timeline => timeline::to_json(report, run, &names)?.map(Value::from_safe_string),
         findings => findings::describe(report, run, &plots, &names),
+        warnings => report.warnings.iter().map(findings::words).collect::<Vec<_>>(),
+        dependency_titles => Vec::from(soak_findings::dependencies::TITLES),
+        dependencies => dependencies(run).into_iter().map(Vec::from).collect::<Vec<_>>(),
         gaps => report.findings.iter().filter(|it| it.kind.is_gap()).map(findings::words).collect::<Vec<_>>(),
         inspections => inspections::describe(report, run),
         functions => functions::describe(run),
@@ -82,7 +85,7 @@ fn describe_test(TestResult { workload, parts, tally, command }: TestResult) -> 
         let class = match mark {
             Mark::Ok => "good",
             Mark::Failed => "bad",
-            Mark::Unclear => "warning",
+            Mark::Warning | Mark::Unclear => "warning",
             Mark::Skipped => "",
         };
         context! { name, result, class, mark => mark.as_str() }

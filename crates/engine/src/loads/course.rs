@@ -1,0 +1,73 @@
+//! Requests of each second of an examined fault, and what they say about a part of that time.
+
+#![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+
+use super::health::{EXTRA_FAILURES, latency_limit};
+use soak_analysis::load::{Tally, Tick, cause};
+use soak_api::{
+    checkpoint::{LoadHealth, SecondCounts},
+    findings::RequestEffect,
+};
+
+/// Number of seconds that are kept. They cover the longest outage of a test, and the delay of its ticks.
+const MAX_SECONDS: i64 = 90;
+/// Number of requests from which a time says something.
+const MIN_REQUESTS: u64 = 20;
+/// Share of the due requests that must end. The others are still in flight.
+const MIN_ENDED: f64 = 0.8;
+
+/// Adds a tick, whose requests are in `tally`.
+pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64) {
+    let number = tick.until.div_euclid(1_000);
+    let second = health.course.entry(number).or_default();
+    second.due = second.due.saturating_add(due);
+    second.ended = second.ended.saturating_add(tally.requests);
+    second.failed = second.failed.saturating_add(tally.failures);
+    second.timed_out = second.timed_out.saturating_add(tally.causes.get(cause::TIMEOUT).copied().unwrap_or(0));
+    second.was_unanswered |= tick.unanswered > 0;
+    let majority = if tally.failures > tally.successes() { &tally.failed } else { &tally.succeeded };
+    let median = majority.quantile(0.5).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let median = median.and_then(|median| u64::try_from(median.as_micros()).ok()).unwrap_or(0);
+    second.median_microseconds = second.median_microseconds.max(median);
+    health.course = health.course.split_off(&(number - MAX_SECONDS));
+}
+
+/// Returns the seconds that lie completely within a time.
+fn within(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> Vec<SecondCounts> {
+    let is_inside = |number: i64| from.timestamp() + 1 < number && number < until.timestamp();
+    health.course.iter().filter(|(number, _)| is_inside(**number)).map(|(_, counts)| *counts).collect()
+}
+
+/// Returns whether a request has timed out since a time.
+pub(crate) fn has_timeout(health: &LoadHealth, since: DateTime<Utc>) -> bool {
+    health.course.range(since.timestamp()..).any(|(_, second)| second.timed_out > 0 || second.was_unanswered)
+}
+
+/// Returns what has happened to the requests of a time, compared with the time before the first fault.
+pub(crate) fn find_effect(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> RequestEffect {
+    let seconds = within(health, from, until);
+    let sum = |count: fn(&SecondCounts) -> u64| seconds.iter().map(count).fold(0, u64::saturating_add);
+    let (due, ended, failed) = (sum(|it| it.due), sum(|it| it.ended), sum(|it| it.failed));
+    let mut medians: Vec<u64> = seconds.iter().filter(|it| it.ended > 0).map(|it| it.median_microseconds).collect();
+    medians.sort_unstable();
+    let median = Duration::from_micros(medians.get(medians.len() / 2).copied().unwrap_or(0)).as_secs_f64();
+    let share = failed as f64 / ended.max(1) as f64;
+    if seconds.iter().any(|it| it.was_unanswered) {
+        return RequestEffect::Hang;
+    }
+    if due.max(ended) < MIN_REQUESTS {
+        return RequestEffect::Unknown;
+    }
+    if share > health.normal.failure_rate().unwrap_or(0.0) + EXTRA_FAILURES {
+        let are_timeouts = sum(|it| it.timed_out) > failed / 2;
+        return if are_timeouts { RequestEffect::Hang } else { RequestEffect::Fail { share, seconds: median } };
+    }
+    if (ended as f64) < MIN_ENDED * due as f64 {
+        return RequestEffect::Hang;
+    }
+    if median > latency_limit(health) { RequestEffect::Slow { seconds: median } } else { RequestEffect::Succeed }
+}

@@ -1,0 +1,89 @@
+//! Finds memory that still rises steadily at the end of an outage. A queue with a limit has stopped growing by then.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use crate::{Context, faults};
+use soak_api::{
+    checkpoint::{Reading, Resource, Runtime},
+    findings::OutageGrowth,
+};
+use soak_plan::monitor::ContainerReadings;
+
+/// Number of the last readings that must rise. With the default interval, they are the second half of the shortest outage.
+const READINGS: usize = 4;
+/// Smallest rise over these readings in bytes. The buffers of tracers and loggers hold less.
+const MIN_RISE: f64 = 2_097_152.0;
+/// Share of the average rate that the rise between any two of them must have.
+const STEADY: f64 = 0.25;
+
+/// Returns the growth if each inspected target has one.
+pub(super) fn find(
+    targets: &[&str],
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+    context: &Context<'_>,
+) -> Option<OutageGrowth> {
+    let containers = context.observations.monitors.values().flat_map(|monitor| &monitor.inspections.readings);
+    let inspected = containers.filter(|it| !it.have_ended && faults::is_target(targets, &it.inspection.pod));
+    let all: Vec<OutageGrowth> = inspected.map(|it| find_in(it, from, until)).collect::<Option<_>>()?;
+    all.into_iter().min_by(|one, other| one.bytes_per_second.total_cmp(&other.bytes_per_second))
+}
+
+fn find_in(
+    ContainerReadings { inspection, readings, .. }: &ContainerReadings,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Option<OutageGrowth> {
+    // The memory of a runtime with a lazy garbage collector also grows with garbage.
+    let has_heap =
+        readings.of(&Resource::Heap).next().is_some() || !matches!(inspection.runtime, Runtime::Go | Runtime::Other);
+    let resource = if has_heap { Resource::Heap } else { Resource::Memory };
+    let time = readings.node_time(from)..=readings.node_time(until);
+    let during: Vec<&Reading> = readings.of(&resource).filter(|reading| time.contains(&reading.at)).collect();
+    let bytes_per_second = steady_rate(during.last_chunk::<READINGS>()?)?;
+    let limit = inspection.series(&Resource::Memory).and_then(|memory| memory.limit);
+    let used = readings.of(&Resource::Memory).rfind(|reading| reading.at <= *time.end());
+    let remaining = limit.zip(used).map(|(limit, used)| (limit - used.total).max(0.0) / bytes_per_second);
+    let seconds_to_limit = remaining.map(|seconds| seconds + (until - from).as_seconds_f64());
+    Some(OutageGrowth { bytes_per_second, limit, seconds_to_limit })
+}
+
+/// Returns the rate in bytes per second, if the readings rise by enough and without a pause.
+fn steady_rate(readings: &[&Reading; READINGS]) -> Option<f64> {
+    let rate = |earlier: &Reading, later: &Reading| {
+        (later.total - earlier.total) / TimeDelta::milliseconds(later.at - earlier.at).as_seconds_f64()
+    };
+    let [first, .., last] = readings;
+    let average = rate(first, last);
+    let is_steady = readings.windows(2).all(|pair| rate(pair[0], pair[1]) >= STEADY * average);
+    (is_steady && last.total - first.total >= MIN_RISE).then_some(average)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rate_of(mebibytes: [f64; READINGS]) -> Option<f64> {
+        let mut times = (0..).step_by(5_000);
+        let readings = mebibytes.map(|size| Reading {
+            resource: Resource::Heap,
+            at: times.next().unwrap(),
+            total: size * 1_048_576.0,
+            changes: Vec::new(),
+        });
+        steady_rate(&readings.each_ref()).map(|rate| (rate / 1_048_576.0).round())
+    }
+
+    #[test]
+    fn only_large_rise_that_lasts_until_end_counts() {
+        assert_eq!(rate_of([10.0, 19.0, 31.0, 40.0]), Some(2.0));
+        for (name, mebibytes) in [
+            ("full queue", [10.0, 20.0, 30.0, 30.1]),
+            ("one step", [10.0, 10.0, 30.0, 30.0]),
+            ("garbage", [10.0, 30.0, 12.0, 28.0]),
+            ("small buffer", [10.0, 10.3, 10.6, 10.9]),
+        ] {
+            assert_eq!(rate_of(mebibytes), None, "{name}");
+        }
+    }
+}

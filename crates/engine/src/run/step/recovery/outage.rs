@@ -1,0 +1,56 @@
+//! Measures what a service does while one dependency is down. `soak-findings` has the rules that judge it.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::{Outputs, growth};
+use crate::{Context, faults, loads::course};
+use soak_api::{
+    checkpoint::{OutputValue, StepStatus},
+    findings::{Outage, RequestEffect},
+    spec::step::InjectStep,
+};
+use soak_plan::run::LoadRecovery;
+
+/// Output with the time at which no target was ready any more, until the result replaces it.
+const UNREADY_AT: &str = "unreadyAt";
+/// Time by which the operator can notice that later than the Service does.
+const NOTICE_TIME: TimeDelta = TimeDelta::seconds(2);
+
+/// Notes that no target is ready.
+pub(super) fn note_unready(step: &mut StepStatus, now: DateTime<Utc>) {
+    step.outputs.entry(UNREADY_AT.into()).or_insert_with(|| OutputValue::Text(now.to_rfc3339()));
+}
+
+/// Adds the measurements to the `outputs` of an outage that has ended, as soon as the load has reported all of its time.
+pub(super) fn complete(
+    recovery: &LoadRecovery,
+    step: &mut StepStatus,
+    outputs: &mut Outputs,
+    (from, until): (DateTime<Utc>, DateTime<Utc>),
+    context: &Context<'_>,
+) {
+    if let Some(outage) = Outage::read(&step.outputs) {
+        return outage.write(outputs);
+    }
+    let targets = faults::target_pods(outputs);
+    let unready = outputs.get(InjectStep::UNREADY_TARGETS).and_then(OutputValue::as_number);
+    // The last probe can fail in the last second.
+    if !targets.is_empty() && unready >= u32::try_from(targets.len()).ok().map(f64::from) {
+        note_unready(step, context.now.min(until));
+    }
+    let health = context.loads.health.get(&recovery.load);
+    let Some(health) = health.filter(|health| health.judged_until >= until.timestamp_millis()) else { return };
+    let unready_at = step.outputs.get(UNREADY_AT).and_then(OutputValue::as_time);
+    let requests = course::find_effect(health, from, unready_at.map_or(until, |at| until.min(at - NOTICE_TIME)));
+    // Each request that waits holds memory, but only until its timeout.
+    let has_waiting_requests = matches!(requests, RequestEffect::Hang | RequestEffect::Unknown);
+    let outage = Outage {
+        from,
+        seconds: (until - from).as_seconds_f64(),
+        requests,
+        unready_after_seconds: unready_at.map(|at| (at - from).as_seconds_f64().max(0.0)),
+        growth: if has_waiting_requests { None } else { growth::find(&targets, from, until, context) },
+    };
+    outage.write(&mut step.outputs);
+    outage.write(outputs);
+}

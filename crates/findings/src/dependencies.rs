@@ -1,0 +1,110 @@
+//! Table that says what the service does without each of its dependencies, and the gaps for those that weren't tested.
+
+use chrono::TimeDelta;
+
+use crate::{
+    Run, advice,
+    words::{self, count, whole_seconds},
+};
+use soak_api::{
+    findings::{Dependency, FaultBehavior, FaultResult, Finding, FindingKind, IncidentKind, Outage, RequestEffect},
+    format,
+    records::{CycleRecord, SummaryRecord},
+};
+
+/// Titles of the columns.
+pub const TITLES: [&str; 4] = ["Dependency", "Connections per pod", "While it is down", "Recovery"];
+/// Time around an outage in which the end of a container can belong to it. It covers the default grace period.
+const RESTART_REACH: TimeDelta = TimeDelta::seconds(40);
+/// Share of failed requests from which the table calls them all.
+const ALL: f64 = 0.95;
+
+/// Returns one row for each dependency that was down alone, and that the test could judge.
+pub fn rows(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<[String; 4]> {
+    let run = Run::new(summary, sections);
+    run.incidents.faults.iter().filter_map(|result| row(&run, result)).collect()
+}
+
+fn row(run: &Run<'_>, result: &FaultResult) -> Option<[String; 4]> {
+    let (dependency, outage) = result.dependency.as_ref().zip(result.outage.as_ref())?;
+    let mut effects = Vec::from_iter(is_tested(result).then(|| describe_requests(outage.requests)).flatten());
+    let mut incidents = run.incidents.failures.iter().filter(|it| it.fault == Some(result.fault.path()));
+    if incidents.clone().any(|it| matches!(it.kind, IncidentKind::Restart(_))) {
+        effects.push("pods restart".into());
+    } else if outage.unready_after_seconds.is_some() {
+        effects.push("pods not ready".into());
+    }
+    effects.extend(outage.growth.map(|growth| format!("memory +{}/s", format::bytes(growth.bytes_per_second))));
+    let known = run.incidents.dependencies.iter().find(|it| it.name == dependency.name).unwrap_or(dependency);
+    let connections = match known.connections {
+        0 => "short ones".into(),
+        1 => "1".into(),
+        most => format!("up to {}", count(most)),
+    };
+    let recovery = match result.slowest_recovery_seconds {
+        Some(seconds) => whole_seconds(seconds),
+        None if incidents.any(|it| it.kind == IncidentKind::NoRecovery) => "none".into(),
+        None => "unknown".into(),
+    };
+    (!effects.is_empty()).then(|| [dependency.name.clone(), connections, effects.join("; "), recovery])
+}
+
+fn describe_requests(effect: RequestEffect) -> Option<String> {
+    Some(match effect {
+        RequestEffect::Unknown => return None,
+        RequestEffect::Succeed => "requests succeed".into(),
+        RequestEffect::Slow { seconds } => format!("requests succeed after {}", format::duration(seconds)),
+        RequestEffect::Fail { share, seconds } if share >= ALL => {
+            format!("requests fail after {}", format::duration(seconds))
+        }
+        RequestEffect::Fail { share, .. } => {
+            format!("{} of the requests fail", format::value((100.0 * share).round() / 100.0, "%"))
+        }
+        RequestEffect::Hang => "requests get no response".into(),
+    })
+}
+
+/// Returns whether an outage says something about the requests that need its dependency.
+fn is_tested(result: &FaultResult) -> bool {
+    let Some((dependency, outage)) = result.dependency.as_ref().zip(result.outage.as_ref()) else { return false };
+    dependency.is_used || outage.requests != RequestEffect::Succeed || outage.growth.is_some()
+}
+
+/// Returns whether a container has ended during an outage, or around it.
+pub(crate) fn has_restart(run: &Run<'_>, outage: &Outage) -> bool {
+    let restarts = run.incidents.failures.iter().filter(|it| matches!(it.kind, IncidentKind::Restart(_)));
+    restarts.flat_map(|incident| &incident.periods).any(|end| {
+        let after = end.from - outage.from;
+        -RESTART_REACH <= after && (after - RESTART_REACH).as_seconds_f64() <= outage.seconds
+    })
+}
+
+/// Returns the gaps for the dependencies that the requests don't use, and for those beyond the last outage.
+pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
+    let (outages, others): (Vec<&FaultResult>, Vec<&FaultResult>) =
+        run.incidents.faults.iter().partition(|it| it.fault.behavior == Some(FaultBehavior::Outage));
+    if outages.is_empty() || !run.is_judged() || run.has_ended_early() {
+        return Vec::new();
+    }
+    let has_result = |dependency: &Dependency| {
+        let mut own = outages.iter().filter(|it| it.dependency.as_ref().is_some_and(|it| it.name == dependency.name));
+        own.any(|result| is_tested(result))
+    };
+    let gap = |subject: &str, all: &[Dependency], reason: &str, fix: &str| {
+        let names: Vec<&str> = all.iter().filter(|it| !has_result(it)).map(|it| it.name.as_str()).collect();
+        (!names.is_empty()).then(|| Finding {
+            id: words::id(FindingKind::NotTested, subject),
+            kind: FindingKind::NotTested,
+            message: format!("not tested: what the service does without {} (because {reason})", names.join(", ")),
+            fix: fix.into(),
+            ..Finding::default()
+        })
+    };
+    let all = &run.incidents.dependencies;
+    let (failed, rest) = all.split_at(outages.len().min(all.len()));
+    // If the requests use no dependency at all, the gap of the other faults says so.
+    let is_named = !all.iter().any(has_result) && others.iter().any(|it| it.fault.peers.is_some() && it.shortfalls > 0);
+    let unused = gap("unused-dependencies", failed, "few or no requests cause calls to it", advice::NO_EFFECT);
+    let reason = format!("only the {} busiest dependencies fail alone", outages.len());
+    unused.filter(|_| !is_named).into_iter().chain(gap("dependencies", rest, &reason, advice::MORE_OUTAGES)).collect()
+}

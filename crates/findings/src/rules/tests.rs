@@ -1,0 +1,138 @@
+//! Each rule with the mistake that it must find, and with the well-run services that it must leave alone.
+
+use serde_json::{Value, json};
+
+use crate::{
+    dependencies, find, find_warnings,
+    tests::{at, cycle, fault, summary},
+};
+use soak_api::{
+    checkpoint::RunPhase,
+    findings::{FaultBehavior, Finding, RulePolicy},
+    records::SummaryRecord,
+};
+
+const MEBIBYTE: f64 = 1_048_576.0;
+
+/// Returns the step of an outage of `db:5432` with some measurements.
+fn outage(is_used: bool, mut measurements: Value) -> Value {
+    let mut step = fault("outage-1", [100, 140], None);
+    (measurements["from"], measurements["seconds"]) = (json!(at(100)), 30.into());
+    step["outputs"]["outage"] = measurements.to_string().into();
+    step["outputs"]["dependencies"] =
+        json!([{"name": "db:5432", "connections": 4, "isUsed": is_used}]).to_string().into();
+    step
+}
+
+fn run(steps: &[Value], restarts: &[(i64, &str)]) -> SummaryRecord {
+    let mut summary = summary(RunPhase::Succeeded, &cycle(steps, restarts), json!([]));
+    for result in summary.incidents.iter_mut().flat_map(|it| &mut it.faults).filter(|it| it.outage.is_some()) {
+        result.fault.behavior = Some(FaultBehavior::Outage);
+    }
+    summary
+}
+
+/// Returns the IDs of the errors and gaps, and those of the warnings.
+fn ids(summary: &SummaryRecord) -> (String, String) {
+    let join = |all: Vec<Finding>| all.into_iter().map(|it| it.id).collect::<Vec<_>>().join(" ");
+    (join(find(summary, &[])), join(find_warnings(summary, &[])))
+}
+
+fn growing(mebibytes_per_second: f64, seconds_to_limit: Option<f64>) -> Value {
+    let limit = seconds_to_limit.map(|_| 256.0 * MEBIBYTE);
+    let growth =
+        json!({"bytesPerSecond": mebibytes_per_second * MEBIBYTE, "limit": limit, "secondsToLimit": seconds_to_limit});
+    outage(true, json!({"requests": "Succeed", "growth": growth}))
+}
+
+#[test]
+fn readiness_probe_is_error_only_if_requests_did_without_dependency() {
+    let unready = |requests: Value| json!({"requests": requests, "unreadyAfterSeconds": 14});
+    for (step, restarts, expected) in [
+        (outage(true, unready(json!("Succeed"))), &[][..], "removed-by-probe/db:5432"),
+        (outage(true, unready(json!({"Slow": {"seconds": 0.2}}))), &[], "removed-by-probe/db:5432"),
+        (outage(true, json!({"requests": "Succeed"})), &[], ""),
+        (outage(true, unready(json!({"Fail": {"share": 0.1, "seconds": 0.01}}))), &[], ""),
+        (outage(true, unready(json!("Hang"))), &[], ""),
+        (outage(true, unready(json!("Unknown"))), &[], ""),
+        (outage(false, unready(json!("Succeed"))), &[], "not-tested/unused-dependencies"),
+        (outage(true, unready(json!("Succeed"))), &[(115, "Exit")], "crash/exit"),
+    ] {
+        assert_eq!(ids(&run(std::slice::from_ref(&step), restarts)), (expected.into(), String::new()), "{step}");
+    }
+}
+
+#[test]
+fn growth_is_warning_only_if_outage_of_hour_would_hurt() {
+    let summary = run(&[growing(1.7, Some(140.0))], &[]);
+    assert_eq!(ids(&summary), (String::new(), "growing-queue/db:5432".into()));
+    let message = &find_warnings(&summary, &[])[0].message;
+    assert!(message.ends_with("an outage of 2 min would reach the limit of 256 MiB"), "{message}");
+    assert_eq!(ids(&run(&[growing(1.7, None)], &[])).1, "growing-queue/db:5432");
+    for step in [growing(0.2, Some(9_000.0)), growing(0.2, None)] {
+        assert_eq!(ids(&run(&[step], &[])).1, "");
+    }
+}
+
+#[test]
+fn hung_requests_are_warning_until_probe_kills_pod_for_them() {
+    let mut step = fault("dead-connections", [100, 180], None);
+    assert_eq!(ids(&run(std::slice::from_ref(&step), &[])).1, "");
+    step["outputs"]["hungConnections"] = 3.into();
+    assert_eq!(ids(&run(std::slice::from_ref(&step), &[])), (String::new(), "hung-requests/dead-connections".into()));
+    let killed = run(&[step], &[(170, "LivenessProbe")]);
+    assert_eq!(ids(&killed), ("killed-by-probe/liveness".into(), String::new()));
+    let fix = &find(&killed, &[])[0].fix;
+    assert!(fix.contains("tcp_user_timeout") && !fix.contains("probe"), "{fix}");
+}
+
+#[test]
+fn fix_for_kill_during_outage_is_timeout_if_requests_occupied_workers() {
+    let fix = |requests: Value| {
+        let summary = run(&[outage(true, json!({"requests": requests}))], &[(130, "LivenessProbe")]);
+        find(&summary, &[]).remove(0).fix
+    };
+    assert!(fix(json!("Hang")).starts_with("let calls to db:5432 fail within a few seconds"));
+    assert!(fix(json!({"Fail": {"share": 1, "seconds": 0.01}})).ends_with("probe a path that needs no dependency"));
+}
+
+#[test]
+fn kill_belongs_to_outage_in_which_probe_has_failed() {
+    let mut next = fault("outage-2", [141, 180], None);
+    next["outputs"]["peers"] = "cache:6379".into();
+    let mut record = cycle(&[outage(true, json!({})), next], &[(160, "LivenessProbe")]);
+    record.monitors[0].restarts[0].killed_at = Some(at(129));
+    let found = find(&summary(RunPhase::Failed, &record, json!([])), &[]);
+    assert_eq!(found[0].during.as_deref(), Some("faults/outage-1"));
+}
+
+#[test]
+fn spec_can_silence_warning_or_make_it_error() {
+    let with = |fail_on_warnings, ignore: &str| {
+        let mut summary = run(&[growing(1.7, Some(140.0))], &[]);
+        summary.incidents.as_mut().unwrap().policy = Some(RulePolicy { fail_on_warnings, ignore: vec![ignore.into()] });
+        ids(&summary)
+    };
+    let id = "growing-queue/db:5432";
+    assert_eq!(with(false, "growing-queue/db"), (String::new(), id.into()));
+    assert_eq!(with(true, "hung-requests"), (id.into(), String::new()));
+    for ignore in [id, "growing-queue"] {
+        assert_eq!([with(false, ignore), with(true, ignore)], <[(String, String); 2]>::default());
+    }
+}
+
+#[test]
+fn table_has_each_tested_dependency_and_gap_names_others() {
+    let mut stall = fault("stall", [10, 30], None);
+    let found = json!([{"name": "db:5432", "connections": 25, "isUsed": true}, {"name": "port 443"}]);
+    stall["outputs"]["dependencies"] = found.to_string().into();
+    let failing = json!({"requests": {"Fail": {"share": 1, "seconds": 0.003}}, "unreadyAfterSeconds": 14});
+    let summary = run(&[stall, outage(true, failing)], &[]);
+    assert_eq!(
+        dependencies::rows(&summary, &[]),
+        [["db:5432", "up to 25", "requests fail after 3 ms; pods not ready", "10 s"]]
+    );
+    let gaps = find(&summary, &[]);
+    assert!(gaps.len() == 1 && gaps[0].message.contains("without port 443 (because"), "{gaps:?}");
+    assert!(dependencies::rows(&run(&[outage(false, json!({"requests": "Succeed"}))], &[]), &[]).is_empty());
+}

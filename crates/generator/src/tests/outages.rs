@@ -1,0 +1,92 @@
+//! Outages of single dependencies, and the command lines that were written before them.
+
+use super::*;
+
+fn plan(workload: &Workload, faults: &str, duration: Option<&str>) -> Soak {
+    let options = TestOptions {
+        faults: list(faults),
+        duration: duration.map(|it| it.parse().unwrap()),
+        ..TestOptions::default()
+    };
+    let soak = Soak::new(workload, &options, &test()).unwrap();
+    Plan::parse(&soak.spec).unwrap();
+    soak
+}
+
+/// Returns the templates of the outages.
+fn outages(soak: &Soak) -> Vec<Value> {
+    let steps = soak.spec.phases.iter().filter(|phase| phase.name == "outages").flat_map(|phase| &phase.steps);
+    steps.filter_map(|step| Some(step.body.inject.as_ref()?.template.clone())).collect()
+}
+
+#[test]
+fn outage_lasts_until_slowest_probe_reacts() {
+    for (probe, expected) in [
+        (json!({}), "31s"),
+        (json!({"periodSeconds": 2}), "30s"),
+        (json!({"failureThreshold": 4, "timeoutSeconds": 5}), "45s"),
+        (json!({"periodSeconds": 60}), "1m"),
+    ] {
+        let mut workload = shop();
+        let container = &mut workload.pods.template.spec.as_mut().unwrap().containers[0];
+        container.readiness_probe.as_mut().unwrap().period_seconds = Some(1);
+        container.liveness_probe = Some(typed(probe));
+        assert_eq!(outages(&plan(&workload, "all", None))[0]["duration"], expected);
+    }
+}
+
+#[test]
+fn outages_take_no_time_from_search_for_leaks() {
+    let unbroken = |soak: &Soak| {
+        let early = soak.spec.phases.iter().take_while(|phase| phase.name != "network-faults");
+        let sleeps = early.flat_map(|phase| &phase.steps).filter_map(|step| step.body.sleep.as_ref());
+        sleeps.map(|sleep| sleep.duration.as_std().as_secs()).sum::<u64>()
+    };
+    for (duration, count) in
+        [(None, 3), (Some("8m"), 0), (Some("11m"), 2), (Some("20m"), 3), (Some("1h"), 8), (Some("72h"), 8)]
+    {
+        let (soak, earlier) = (plan(&shop(), "all", duration), plan(&shop(), "all,-outage", duration));
+        assert_eq!(outages(&soak).len(), count, "{duration:?}");
+        assert!(unbroken(&soak) >= unbroken(&earlier), "{duration:?}");
+        assert!(duration.is_none() || soak.plan.duration == earlier.plan.duration);
+        assert_eq!(soak.plan.left_out.iter().any(|it| it.part == "the fault outage"), count == 0);
+        assert!(3 * soak.spec.cycles.unwrap() as usize + count <= 36, "a pod gets a limited number of network faults");
+    }
+}
+
+#[test]
+fn list_without_outage_gets_nothing_new() {
+    for faults in ["all,-outage", "stall,reset,dead-connections"] {
+        let soak = plan(&shop(), faults, None);
+        assert!(
+            soak.plan.left_out.is_empty()
+                && !soak.manifest.contains("examine")
+                && !soak.manifest.contains("countTraffic")
+        );
+    }
+}
+
+#[test]
+fn outages_need_fault_that_finds_dependencies() {
+    assert!(outages(&plan(&shop(), "all,-stall", None))[0].to_string().contains("steps.reset.outputs"));
+    let soak = plan(&shop(), "outage,kill", None);
+    assert!(outages(&soak).is_empty() && soak.plan.left_out[0].fix.contains("stall"));
+}
+
+#[test]
+fn ignored_warning_is_no_name_of_leak() {
+    let options =
+        TestOptions { ignore: list("hung-requests,growing-queue/db:1,github.com/a"), ..TestOptions::default() };
+    let spec = Soak::new(&shop(), &options, &test()).unwrap().spec;
+    assert_eq!(spec.criteria.ignore, ["hung-requests", "growing-queue/db:1"]);
+    assert_eq!(spec.monitors.iter().find_map(|it| it.pod_leaks.as_ref()).unwrap().ignore, ["github.com/a"]);
+}
+
+#[test]
+fn test_keeps_weaknesses_for_its_findings() {
+    let mut workload = shop();
+    assert!(plan(&workload, "all", None).plan.suspects.is_empty());
+    workload.pods.template.spec.as_mut().unwrap().containers[0].lifecycle = None;
+    let soak = plan(&workload, "all", None);
+    assert!(soak.plan.suspects["restart"][0].contains("preStop") && !soak.hints.concat().contains("preStop"));
+}
