@@ -13,14 +13,18 @@ use serde_json::{Value, json};
 use crate::{
     checks::suite,
     cluster,
-    examples::{batch, bugs, first_soak, leaks, manifests, real_faults, release},
+    examples::{
+        batch,
+        bugs::{self, incidents},
+        first_soak, leaks, manifests, real_faults, release,
+    },
     images::{load_images, operator_image},
     kubectl::Kubectl,
     long_run, operator, tools, workspace,
 };
 
 /// Names of all benchmarks, in the order in which they run.
-const BENCHMARKS: [&str; 22] = [
+const BENCHMARKS: [&str; 23] = [
     BUILD,
     ANALYSIS,
     VERDICTS,
@@ -33,6 +37,7 @@ const BENCHMARKS: [&str; 22] = [
     leaks::NAME,
     real_faults::NAME,
     bugs::NAME,
+    incidents::NAME,
     release::NAME,
     long_run::NAME,
     NEIGHBOR,
@@ -53,8 +58,9 @@ const FIDELITY: &str = "fidelity";
 const BUILD: &str = "build";
 const NEIGHBOR: &str = "neighbor";
 /// Benchmarks that use the development build.
-const WITHOUT_RELEASE: [&str; 11] = [
+const WITHOUT_RELEASE: [&str; 12] = [
     bugs::NAME,
+    incidents::NAME,
     release::NAME,
     BUILD,
     SEARCH,
@@ -75,9 +81,9 @@ fn needs_cluster(name: &str) -> bool {
 /// Options of `cargo xtask bench`.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, release, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
+    /// Benchmark: build, analysis, verdicts, search, report, load, fidelity, manifests, first-soak, leaks, faults, bugs, incidents, release, long-run, neighbor, start, step-latency, throughput, requests, growth, scale or recovery. Defaults to all.
     name: Option<String>,
-    /// Pairs or variants in `bugs`, such as `psycopg-pool` or `psycopg-pool-fixed`, and runs in `release`, such as `go-slower`. Defaults to all.
+    /// Pairs or variants in `bugs` and `incidents`, such as `psycopg-pool` or `psycopg-pool-fixed`, and runs in `release`, such as `go-slower`. Defaults to all.
     pairs: Vec<String>,
     #[command(flatten)]
     soaks: batch::Settings,
@@ -109,7 +115,15 @@ impl Options {
     pub fn accepts_any_kubernetes(&self) -> bool {
         matches!(
             self.name.as_deref(),
-            Some(first_soak::NAME | leaks::NAME | real_faults::NAME | bugs::NAME | release::NAME | long_run::NAME)
+            Some(
+                first_soak::NAME
+                    | leaks::NAME
+                    | real_faults::NAME
+                    | bugs::NAME
+                    | incidents::NAME
+                    | release::NAME
+                    | long_run::NAME
+            )
         )
     }
 }
@@ -127,11 +141,12 @@ pub fn run(options: &Options) -> Result<()> {
             None => bail!("benchmark {name} does not exist; must be one of {}", BENCHMARKS.join(", ")),
         },
     };
+    let has_pairs = names == [bugs::NAME] || names == [incidents::NAME];
     ensure!(
-        options.pairs.is_empty() || names == [bugs::NAME] || names == [release::NAME],
-        "only the benchmarks bugs and release take more names"
+        options.pairs.is_empty() || has_pairs || names == [release::NAME],
+        "only the benchmarks bugs, incidents and release take more names"
     );
-    ensure!(!options.soaks.record || names == [bugs::NAME], "only the benchmark bugs takes --record");
+    ensure!(!options.soaks.record || has_pairs, "only the benchmarks bugs and incidents take --record");
     let uses_cluster = names.iter().any(|name| needs_cluster(name));
     // In `load`, only the worker is measured.
     if !names.iter().all(|name| WITHOUT_RELEASE.contains(name) || *name == LOAD) {
@@ -192,6 +207,7 @@ fn measure(name: &str, cluster: Option<&cluster::Running>, options: &Options) ->
             return first_soak::run(cluster, options.manifest.as_deref(), options.faults.as_deref(), options.soaks);
         }
         (bugs::NAME, Some(cluster)) => return bugs::run(cluster, &options.pairs, options.soaks),
+        (incidents::NAME, Some(cluster)) => return incidents::run(cluster, &options.pairs, options.soaks),
         (release::NAME, Some(cluster)) => return release::run(cluster, &options.pairs, options.soaks),
         (leaks::NAME, Some(cluster)) => return leaks::run(cluster, options.manifest.as_deref()),
         (real_faults::NAME, Some(cluster)) => return real_faults::run(cluster),

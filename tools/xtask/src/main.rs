@@ -64,7 +64,7 @@ enum Command {
         #[arg(long)]
         resume: bool,
     },
-    /// Build a service of examples/bugs, and deploy it as deployment/app in the namespace bugs of a running cluster.
+    /// Build a service of examples/bugs or examples/incidents, and deploy it as deployment/app in the namespace bugs of a running cluster.
     Deploy {
         /// Name of the pair with its variant, such as uvicorn-bare-broken.
         variant: String,

@@ -33,13 +33,13 @@ const IDLE_CORES: f64 = 1.1;
 /// Options of the benchmarks with generated soaks.
 #[derive(Clone, Copy, clap::Args)]
 pub struct Settings {
-    /// Maximum number of soaks at the same time in `bugs`, `release` and `first-soak --faults`. The next one also waits for idle processors.
+    /// Maximum number of soaks at the same time in `bugs`, `incidents`, `release` and `first-soak --faults`. The next one also waits for idle processors.
     #[arg(long, default_value = "3")]
     at_once: NonZeroUsize,
-    /// Use the operator of the released image in `bugs`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
+    /// Use the operator of the released image in `bugs`, `incidents`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
     #[arg(long)]
     released: bool,
-    /// Record each soak of `bugs` in tests/recordings, for `cargo xtask replay`.
+    /// Record each soak of `bugs` or `incidents` in tests/recordings, for `cargo xtask replay`.
     #[arg(long)]
     pub record: bool,
 }

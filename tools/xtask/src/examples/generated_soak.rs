@@ -43,6 +43,16 @@ pub struct Outcome {
     pub first_sentence: String,
     /// Whether the workload is ready again after the run, with the images that it had before.
     pub has_old_images: bool,
+    /// Errors, gaps and warnings.
+    #[serde(default)]
+    pub findings: Vec<Finding>,
+}
+
+/// Part of a finding in a report.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    pub id: String,
+    pub fix: String,
 }
 
 impl Outcome {
@@ -86,7 +96,7 @@ impl Subject<'_> {
         let ending = ["--timeout=40m", "--report", &directory.to_string_lossy()];
         let started_at = Instant::now();
         let output = match start {
-            Start::Test => soak(&[&["test", object, "--yes"], options, &ending].concat())?,
+            Start::Test => soak(&[&["test", object, "--yes", "--allow-faults"], options, &ending].concat())?,
             Start::Init => {
                 apply(kubectl, &soak(&[&["init", object], options].concat())?, &directory.join("soak.yaml"))?;
                 soak(&[&["wait", name], &ending[..]].concat())?
@@ -103,7 +113,9 @@ impl Subject<'_> {
         let has_old_images =
             images()? == old_images && inside.run(&["rollout", "status", object, "--timeout=1m"]).is_ok();
         delete("--wait=false")?;
-        Ok(Outcome { code, verdict, seconds, first_sentence, has_old_images })
+        let findings =
+            ["findings", "warnings"].map(|list| Vec::deserialize(&report[list]).unwrap_or_default()).concat();
+        Ok(Outcome { code, verdict, seconds, first_sentence, has_old_images, findings })
     }
 }
 

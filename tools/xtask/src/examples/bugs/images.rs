@@ -54,7 +54,7 @@ fn install(runtime: Runtime, packages: &[&str], app: &Path) -> Result<Option<Pat
     match runtime {
         Runtime::Go => {
             // The module in the repository has the fixed versions, whose requirements would raise those of the broken ones.
-            fs::remove_file(app.join("go.sum"))?;
+            _ = fs::remove_file(app.join("go.sum"));
             fs::remove_file(app.join("go.mod"))?;
             go::run(app, &["mod", "init", "server"])?;
             go::run(app, &[&["get"], packages].concat())?;

@@ -1,9 +1,10 @@
-//! `cargo xtask bench bugs`: soaks services around libraries that have shipped a bug, and ordinary ones, with the shortest soak of
-//! `init --faults all` and no edit.
+//! `cargo xtask bench bugs`: soaks services around libraries that have shipped a bug, and ordinary ones, with `kubectl soak test`
+//! and no option but a path. [`incidents`] does the same for the mistakes of applications.
 //!
 //! This folder may use the cluster, the images and generated soaks.
 
 pub(super) mod images;
+pub mod incidents;
 mod pair;
 
 use std::{collections::BTreeSet, time::Duration};
@@ -16,7 +17,7 @@ use super::{
     generated_soak::{Outcome, Start},
 };
 use crate::{cluster::Running, kubectl::Kubectl, tools};
-use pair::{Pair, Variant};
+use pair::{Group, Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
@@ -30,23 +31,27 @@ struct Soak<'a> {
     variant: Variant,
 }
 
-/// Soaks all pairs, or the pairs and variants with some names in their order, and returns the figures. It skips each variant that has a result from
-/// the same programs.
+/// Soaks all pairs, or the pairs and variants with some names, and returns the figures.
 pub fn run(cluster: &Running, names: &[String], settings: batch::Settings) -> Result<Value> {
-    let pairs = Pair::read_all()?;
-    let mut soaks = Soak::all(&pairs);
+    let mut pairs = Pair::read_all()?;
+    pairs.retain(|pair| pair.group != Group::Incidents);
+    Ok(figures(&soak_pairs(&Batch::new(NAME, cluster, settings)?, &pairs, names)?))
+}
+
+/// Soaks the pairs and variants with some names in their order, or else all. It skips each variant that has a result from the same programs.
+fn soak_pairs<'a>(batch: &Batch<'_>, pairs: &'a [Pair], names: &[String]) -> Result<Vec<(Soak<'a>, Outcome)>> {
+    let mut soaks = Soak::all(pairs);
     for name in names {
         let known = || pairs.iter().map(|pair| pair.name.as_str()).collect::<Vec<_>>().join(", ");
         ensure!(soaks.iter().any(|it| it.has_name(name)), "pair {name} does not exist; must be one of {}", known());
     }
     soaks.retain(|soak| names.is_empty() || names.iter().any(|name| soak.has_name(name)));
     soaks.sort_by_key(|soak| names.iter().position(|name| soak.has_name(name)));
-    let batch = Batch::new(NAME, cluster, settings)?;
     let open = soaks.iter().copied().filter(|soak| !batch.is_done(soak));
     let (alone, others): (Vec<Soak<'_>>, Vec<Soak<'_>>) = open.partition(|it| ALONE.contains(&it.name().as_str()));
     batch.soak_all(&others)?;
     alone.chunks(1).try_for_each(|soak| batch.soak_all(soak))?;
-    Ok(figures(&soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect::<Vec<_>>()))
+    Ok(soaks.into_iter().filter_map(|soak| Some((soak, batch.read_result(&soak)?))).collect())
 }
 
 /// Deploys one variant for a user's own soak.
@@ -110,13 +115,18 @@ impl Case for Soak<'_> {
     }
 }
 
-fn figures(results: &[(Soak<'_>, Outcome)]) -> Value {
-    let (ordinary, libraries): (Vec<_>, Vec<_>) = results.iter().partition(|(case, _)| case.pair.is_ordinary);
-    let right = |variant| libraries.iter().filter(|(case, it)| case.variant == variant && case.is_right(it)).count();
+fn median_healthy_minutes(results: &[(Soak<'_>, Outcome)]) -> Option<f64> {
     let healthy = results.iter().filter(|(case, _)| case.variant == Variant::Fixed);
-    let mut healthy: Vec<u64> = healthy.map(|(_, outcome)| outcome.seconds).collect();
-    healthy.sort_unstable();
-    let median = healthy.get(healthy.len() / 2).map(|seconds| Duration::from_secs(*seconds).as_secs_f64());
+    let mut all: Vec<u64> = healthy.map(|(_, outcome)| outcome.seconds).collect();
+    all.sort_unstable();
+    let seconds = Duration::from_secs(*all.get(all.len() / 2)?).as_secs_f64();
+    Some((seconds / 6.0).round() / 10.0)
+}
+
+fn figures(results: &[(Soak<'_>, Outcome)]) -> Value {
+    let (ordinary, libraries): (Vec<_>, Vec<_>) =
+        results.iter().partition(|(case, _)| case.pair.group == Group::Ordinary);
+    let right = |variant| libraries.iter().filter(|(case, it)| case.variant == variant && case.is_right(it)).count();
     let wrong = results.iter().filter(|(case, outcome)| !case.is_right(outcome));
     let missed = wrong.map(|(case, it)| format!("{}: {}: {}", case.name(), it.verdict, it.first_sentence));
     let run = |(Soak { pair, variant }, it): &(Soak<'_>, Outcome)| json!({"pair": pair.name, "variant": variant.name(), "verdict": it.verdict, "seconds": it.seconds, "firstSentence": it.first_sentence});
@@ -127,7 +137,7 @@ fn figures(results: &[(Soak<'_>, Outcome)]) -> Value {
         "fixedSucceeded": right(Variant::Fixed),
         "ordinary": ordinary.len(),
         "ordinaryRight": ordinary.iter().filter(|(case, outcome)| case.is_right(outcome)).count(),
-        "medianHealthyMinutes": median.map(|seconds| (seconds / 6.0).round() / 10.0),
+        "medianHealthyMinutes": median_healthy_minutes(results),
         "manualEdits": results.iter().filter(|(_, outcome)| !outcome.needs_no_edit()).count(),
         "longestMinutes": results.iter().map(|(_, outcome)| outcome.seconds.div_ceil(60)).max(),
         "runs": results.iter().map(run).collect::<Vec<_>>(),

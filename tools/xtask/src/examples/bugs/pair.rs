@@ -1,15 +1,34 @@
 //! Folders in `examples/bugs`. Each has a small service around a library, with a release that has a bug and one that fixes it.
 //! Those in `examples/ordinary` have the default settings of common drivers. If these have a finding, the fixed variant follows its advice.
+//! Those in `examples/incidents` have a mistake in their own code or manifest.
 
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use anyhow::{Context, Result, bail};
 use regex::Regex;
 
-use crate::workspace;
+use crate::{examples::generated_soak::Finding, workspace};
 
-const LIBRARIES: &str = "examples/bugs";
-const ORDINARY: &str = "examples/ordinary";
+const SETTINGS: &str = "bug.env";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Group {
+    Libraries,
+    Ordinary,
+    Incidents,
+}
+
+impl Group {
+    const ALL: [Self; 3] = [Self::Libraries, Self::Ordinary, Self::Incidents];
+
+    const fn directory(self) -> &'static str {
+        match self {
+            Self::Libraries => "examples/bugs",
+            Self::Ordinary => "examples/ordinary",
+            Self::Incidents => "examples/incidents",
+        }
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Variant {
@@ -40,22 +59,25 @@ pub(super) enum Runtime {
 pub(super) struct Pair {
     pub(super) name: String,
     pub(super) runtime: Runtime,
-    pub(super) is_ordinary: bool,
+    pub(super) group: Group,
     directory: PathBuf,
     settings: BTreeMap<String, String>,
-    /// Pattern for the sentence about the broken variant. Unset without such a variant.
+    /// Pattern for the sentence about the broken variant, or for the ID of the finding of an incident. Unset without such a variant.
     finds: Option<Regex>,
+    /// Pattern for the advice that the fixed variant of an incident follows.
+    fix: Option<Regex>,
 }
 
 impl Pair {
     pub(super) fn read_all() -> Result<Vec<Self>> {
         let mut all = Vec::new();
-        for parent in [LIBRARIES, ORDINARY] {
+        for group in Group::ALL {
+            let parent = group.directory();
             for entry in fs::read_dir(workspace::root().join(parent))? {
                 let entry = entry?;
-                if entry.path().is_dir() {
+                if entry.path().join(SETTINGS).exists() {
                     let name = entry.file_name().to_string_lossy().into_owned();
-                    all.push(Self::read(parent, &name).with_context(|| format!("failed to read {parent}/{name}"))?);
+                    all.push(Self::read(group, &name).with_context(|| format!("failed to read {parent}/{name}"))?);
                 }
             }
         }
@@ -63,9 +85,9 @@ impl Pair {
         Ok(all)
     }
 
-    fn read(parent: &str, name: &str) -> Result<Self> {
-        let directory = workspace::root().join(parent).join(name);
-        let text = fs::read_to_string(directory.join("bug.env"))?;
+    fn read(group: Group, name: &str) -> Result<Self> {
+        let directory = workspace::root().join(group.directory()).join(name);
+        let text = fs::read_to_string(directory.join(SETTINGS))?;
         let lines = text.lines().filter_map(|line| line.split_once('='));
         let settings: BTreeMap<_, _> =
             lines.map(|(key, value)| (key.to_owned(), value.trim_matches('"').to_owned())).collect();
@@ -76,8 +98,9 @@ impl Pair {
             Some("python") => Runtime::Python,
             _ => bail!("RUNTIME must be go, java, node or python"),
         };
-        let finds = settings.get("FINDS").map(|pattern| Regex::new(pattern)).transpose()?;
-        Ok(Self { name: name.to_owned(), runtime, is_ordinary: parent == ORDINARY, directory, settings, finds })
+        let pattern = |key: &str| settings.get(key).map(|pattern| Regex::new(pattern)).transpose();
+        let (finds, fix) = (pattern("FINDS")?, pattern("FIX")?);
+        Ok(Self { name: name.to_owned(), runtime, group, directory, settings, finds, fix })
     }
 
     pub(super) fn has(&self, variant: Variant) -> bool {
@@ -89,8 +112,10 @@ impl Pair {
         self.settings.get(key).map_or("", String::as_str)
     }
 
+    /// Returns the directory of the program, which the pairs of a group can share.
     pub(super) fn sources(&self) -> PathBuf {
-        self.directory.join("app")
+        let own = self.directory.join("app");
+        if own.exists() { own } else { self.directory.with_file_name("app") }
     }
 
     pub(super) fn packages(&self, variant: Variant) -> Vec<&str> {
@@ -106,6 +131,16 @@ impl Pair {
         let text = fs::read_to_string(self.directory.join("workload.yaml"))?;
         let text = text.replace("@SETTING@", self.setting(&format!("{}_SETTING", variant.name().to_uppercase())));
         Ok(text.replace("@IMAGE@", &self.image(variant)).replace("@VARIANT@", variant.name()))
+    }
+
+    /// Returns whether a finding has the ID that belongs to an incident.
+    pub(super) fn is_found_by(&self, finding: &Finding) -> bool {
+        self.finds.as_ref().is_some_and(|pattern| pattern.is_match(&finding.id))
+    }
+
+    /// Returns whether the advice of a finding is what the fixed variant does.
+    pub(super) fn is_fixed_by(&self, finding: &Finding) -> bool {
+        self.fix.as_ref().is_some_and(|pattern| pattern.is_match(&finding.fix))
     }
 
     /// Returns whether a sentence names the bug, and one of its faults if it needs one.

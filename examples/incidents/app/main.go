@@ -1,0 +1,26 @@
+// Services with a mistake that incident reports often name, and their dependencies. The argument selects one.
+package main
+
+import (
+	"log"
+	"net/http"
+	"os"
+)
+
+var programs = map[string]func(*http.ServeMux){
+	"cached-shop":   cachedShop,
+	"cache":         cache,
+	"retrying-shop": retryingShop,
+	"prices":        prices,
+	"audited-shop":  auditedShop,
+	"audit":         audit,
+}
+
+func main() {
+	if len(os.Args) != 2 || programs[os.Args[1]] == nil {
+		log.Fatal("the argument must be the name of a program")
+	}
+	mux := http.NewServeMux()
+	programs[os.Args[1]](mux)
+	serve(mux)
+}
