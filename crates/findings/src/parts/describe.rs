@@ -187,6 +187,9 @@ impl<'a> Table<'a> {
         if self.steps(name).iter().any(|step| step.state != StepState::Succeeded) {
             return self.is_final().then(|| part(name, Mark::Skipped, format!("stopped after {time}")));
         }
+        if lost > 0 && self.findings.iter().any(|gap| gap.kind == FindingKind::BusyNode) {
+            return Some(part(name, Mark::Unclear, format!("lost {} on an overloaded node", counted(lost, "request"))));
+        }
         let requests = match lost {
             _ if self.run.summary.loads.is_empty() => "no pod crashed".into(),
             0 => "no request failed".into(),

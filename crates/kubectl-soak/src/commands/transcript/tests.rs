@@ -116,6 +116,16 @@ fn part_with_warning_is_not_ok() {
     assert_eq!(transcript(&records)[7], "  warning  dead-connections    db:5432, requests hang");
 }
 
+#[test]
+fn part_that_lost_requests_on_busy_node_is_not_ok() {
+    let mut summary = read("success").summary.unwrap();
+    summary.loads[0].failures_by_phase.insert("serve".into(), 7);
+    let gap = Finding { kind: soak_api::findings::FindingKind::BusyNode, ..Finding::default() };
+    let records = read("success");
+    let all = parts::find(&summary, &records.sections().collect::<Vec<_>>(), &[gap]);
+    assert_eq!((all[0].mark, &*all[0].result), (Mark::Unclear, "lost 7 requests on an overloaded node"));
+}
+
 /// Returns the status of a test whose restart has ended.
 fn after_restart(lost_requests: u64) -> RunState {
     let at = DateTime::<Utc>::UNIX_EPOCH;
