@@ -80,7 +80,7 @@ impl<'a> Target<'a> {
         Some(Self { pod, pod_spec, spec, status: statuses.flatten().find(|it| it.name == name) })
     }
 
-    fn state(&self) -> Option<&'a ContainerState> {
+    pub(crate) fn state(&self) -> Option<&'a ContainerState> {
         self.status?.state.as_ref()
     }
 

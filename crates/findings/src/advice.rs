@@ -7,7 +7,7 @@ use crate::{
 use soak_analysis::load::cause;
 use soak_api::{
     MetricName, Reason, RequestFigure,
-    checkpoint::{Cause, CheckResult, GapCause, NextStep, ResidueEvidence, Resource, Runtime, Unmeasured},
+    checkpoint::{Cause, CheckResult, GapCause, NextStep, ResidueEvidence, Resource, Runtime, Site, Unmeasured},
     findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RequestEffect, RestartCause},
     format,
     spec::criteria::Statistic,
@@ -20,6 +20,7 @@ pub(crate) const OUTSIDE_CAUSE: &str = "check the dependencies of the service an
 pub(crate) const UNREPAIRED: &str = "the service may still be broken, so check it, and restart its pods if necessary";
 const OVERLOAD: &str =
     "limit retries with a budget and a backoff, and limit queues, so that work that nothing waits for is dropped";
+const REAP: &str = "let an init process reap orphans: set shareProcessNamespace: true, or run tini as PID 1; if the program starts these processes itself, wait for each";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
 pub(crate) const UNDECIDED_TEST: &str = "repeat the test with a longer --duration, or a higher --rate";
 pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with --duration";
@@ -243,6 +244,11 @@ pub(crate) const fn for_unmeasured(unmeasured: &Unmeasured) -> &'static str {
 }
 
 pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advice {
+    let allow = resource.map(|resource| Allow::Growth(resource.to_string()));
+    // An orphan and a child of PID 1 look the same.
+    if resource == Some(&Resource::Processes) && site.is_some_and(|site| site.ends_with(Site::ZOMBIE)) {
+        return Advice { fix: REAP.into(), allow };
+    }
     let site = site.map(|site| format!(", starting at {site}")).unwrap_or_default();
     let fix = match resource {
         Some(Resource::Goroutines | Resource::Threads) => "end each of them with its request, on errors too",
@@ -250,7 +256,7 @@ pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advic
         Some(Resource::Processes) => "wait for each child process",
         _ => "find what keeps these objects, and remove them or limit their cache",
     };
-    Advice { fix: format!("{fix}{site}"), allow: resource.map(|resource| Allow::Growth(resource.to_string())) }
+    Advice { fix: format!("{fix}{site}"), allow }
 }
 
 pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {

@@ -2,23 +2,14 @@
 
 use chrono::TimeDelta;
 
-use crate::{Found, Role, advice, parts};
+use crate::{Found, Role, advice};
 use soak_api::{
     checkpoint::{Resource, TimeRange},
     findings::{Finding, FindingKind},
-    status::test_plan::TestPlan,
 };
 
 /// Time around a restart or a missing recovery in which requests fail because of it.
 const REACH: TimeDelta = TimeDelta::minutes(1);
-
-/// Adds the settings of the workload that can explain the failed requests of a part of a test.
-pub(crate) fn add_suspects(plan: &TestPlan, all: &mut [Found]) {
-    for Found { finding, .. } in all.iter_mut().filter(|it| it.finding.kind == FindingKind::LostRequests) {
-        let suspects = parts::origin(finding).and_then(|part| plan.suspects.get(part)).cloned();
-        finding.details.splice(..0, suspects.unwrap_or_default());
-    }
-}
 
 /// Returns the findings without their consequences, and each ID once. The order stays.
 pub(crate) fn fold(mut all: Vec<Found>) -> Vec<Finding> {
@@ -33,7 +24,7 @@ pub(crate) fn fold(mut all: Vec<Found>) -> Vec<Finding> {
         }
         if all[index].role == Role::OpenLeak && has_lost_pods {
             let gap = &mut all[index].finding;
-            gap.message = "leaks were not judged, because a finding has cut the life of the pods short".into();
+            gap.message = "leaks couldn't be decided, because a finding has cut the life of the pods short".into();
             advice::FIX_FIRST.clone_into(&mut gap.fix);
         }
     }
@@ -86,26 +77,4 @@ fn disturbs(cause: &Found, time: &TimeRange) -> bool {
 fn is_part(part: &Resource, whole: &Resource) -> bool {
     part == whole
         || matches!((part, whole), (Resource::Sockets, Resource::Descriptors) | (Resource::Heap, Resource::Memory))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Rank;
-
-    #[test]
-    fn setting_explains_only_failed_requests_of_its_part() {
-        let plan = TestPlan { suspects: [("restart".into(), vec!["No hook".into()])].into(), ..TestPlan::default() };
-        let new = |(kind, phase): (FindingKind, &str)| {
-            Found::new(Finding { kind, during: Some(phase.into()), ..Finding::default() }, Rank::Check)
-        };
-        let mut all = [
-            (FindingKind::LostRequests, "restart"),
-            (FindingKind::LostRequests, "serve"),
-            (FindingKind::Crash, "restart"),
-        ]
-        .map(new);
-        add_suspects(&plan, &mut all);
-        assert_eq!(all.map(|it| it.finding.details.len()), [1, 0, 0]);
-    }
 }

@@ -69,7 +69,7 @@ fn starvation(sections: &[&CycleRecord], periods: &[TimeRange]) -> Option<String
         return None;
     }
     let Starvation { pod, share, is_throttled, .. } = covered.into_iter().max_by_key(|it| it.until - it.from)?;
-    let cause = if *is_throttled { "its CPU limit is too low" } else { "its node had no free processor" };
+    let cause = if *is_throttled { "its CPU limit is too low" } else { "its node had no idle CPU" };
     let share = format::value((share * 100.0).round() / 100.0, "%");
     Some(format!("pod {pod} was starved then: it waited up to {share} of its busy time, because {cause}"))
 }

@@ -3,7 +3,7 @@
 use crate::{
     Found, Rank, Role, Run, advice,
     checks::{MAX_CHECKS, describe_for_test, residues},
-    dependencies,
+    dependencies, rules,
     words::{self, counted},
 };
 use soak_analysis::load::{MAX_NAMES, OTHER, SCRIPT};
@@ -27,6 +27,10 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
     found.extend(shortfalls(run));
     found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     found.extend(rejected_requests(run));
+    if let Some(lifecycle) = run.incidents.lifecycle.as_deref().filter(|_| run.is_judged()) {
+        let gaps = [rules::ignored_sigterm::gap(lifecycle), rules::growing_files::gap(lifecycle)];
+        found.extend(gaps.into_iter().flatten().map(|gap| Found::new(gap, Rank::Check)));
+    }
     if run.summary.incidents.is_none() {
         found.extend(run.summary.not_tested.iter().map(|part| Found::new(words::not_tested(part), Rank::Check)));
     }

@@ -2,7 +2,7 @@
 //!
 //! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
 //! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
-//! `rules` has the errors and warnings about faults from which the service recovers, and [`dependencies`] their table.
+//! `rules` has the errors and warnings that fail no check, and [`dependencies`] the table of the outages.
 //! `reader` words the advice for the author of the run. [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
 //!
 //! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
@@ -63,9 +63,8 @@ pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> 
     all.extend(rules::find(&run, Level::Error).into_iter().map(|finding| Found::new(finding, Rank::Cycle)));
     all.extend(gaps::find(&run));
     all.extend(explain_ending(&run, &all));
-    if let Some(plan) = run.reader.test() {
+    if run.is_test() {
         gaps::simplify(&run, &mut all);
-        causes::add_suspects(plan, &mut all);
     }
     all.sort_by_key(|found| {
         let Finding { kind, first_at, .. } = found.finding;

@@ -126,7 +126,8 @@ impl<'a> Reader<'a> {
     }
 
     fn leave_out(self, plan: &TestPlan, fault: &Fault) -> Option<String> {
-        let own = if name_of_step(&fault.phase, &fault.step) == OUTAGE { OUTAGE } else { &fault.step };
+        let part = name_of_step(&fault.phase, &fault.step);
+        let own = if plan.faults.iter().any(|name| name == part) { part } else { &fault.step };
         if plan.faults.iter().filter(|name| *name != OUTAGE).count() == OTHER_FAULTS {
             return Some(self.list("--faults", &["all", &format!("-{own}")]));
         }

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps, parts,
+    Found, Rank, Role, Run, advice, circumstances, gaps, parts, rules,
     words::{self, count, counted, quote},
 };
 use soak_api::{
@@ -51,13 +51,18 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
     if kind == FindingKind::StepFailed && run.is_test() {
         advice::READ_EVENTS.clone_into(&mut advice.fix);
     }
+    let mut details = circumstances::find_for_incident(run, incident);
+    if let Some(cause) = rules::explain(run, incident) {
+        details.insert(0, cause.detail);
+        advice.fix = cause.fix;
+    }
     let finding = Finding {
         id: words::id(kind, &subject),
         kind,
         message,
         during: incident.fault.clone().or_else(|| incident.phase.clone()),
         first_at: Some(incident.first_at),
-        details: circumstances::find_for_incident(run, incident),
+        details,
         fix: advice.fix,
         skip: run.allow(advice.allow.as_ref()),
         source: incident.source.clone(),

@@ -8,7 +8,7 @@ use crate::{
     quota,
     release::Release,
     timetable::Timetable,
-    traffic::Traffic,
+    traffic::{Request, Traffic},
 };
 use soak_api::{spec::load::MAX_CONNECTION_RATE, status::test_plan::LeftOut, text};
 use soak_plan::schedule::CronSchedule;
@@ -149,6 +149,15 @@ impl<'a> Design<'a> {
         self.workload.inspection_obstacle.is_none()
     }
 
+    /// Returns the requests if connections to their port can stay idle. The proxy of a mesh would stand between it and a load balancer.
+    pub(crate) fn keep_alive_traffic(&self) -> Option<&Traffic> {
+        let is_wanted = self.faults.lifecycle.is_some() && self.inspects() && self.workload.proxy.is_none();
+        self.traffic
+            .as_ref()
+            .ok()
+            .filter(|traffic| is_wanted && matches!(traffic.request, Request::Http { is_http2: false, .. }))
+    }
+
     /// Returns the parts that the verdict names as not tested.
     pub(crate) fn gaps(&self) -> Vec<LeftOut> {
         let mut parts = self.faults.omitted.clone();
@@ -164,6 +173,13 @@ impl<'a> Design<'a> {
         }
         if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.workload.script) {
             add("the responses of the release".into(), cause.clone(), faults::ADD_LOAD);
+        }
+        if !self.workload.can_list_ingresses && self.keep_alive_traffic().is_some_and(|it| it.load_balancer.is_none()) {
+            add(
+                "the keep-alive timeout".into(),
+                "the test may not list Ingresses".into(),
+                "ask an administrator to allow that, as the chart value rbac.testAccounts does",
+            );
         }
         let others = self.workload.other_containers();
         if let Some(main) = self.workload.container().filter(|_| !others.is_empty()) {

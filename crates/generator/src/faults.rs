@@ -29,6 +29,8 @@ pub(crate) enum Action {
     Outage,
     Restart,
     Kill,
+    /// Measurements of how the pods start, stop and idle.
+    Lifecycle,
 }
 
 /// Requirement of a fault. All but the first also need a load, which shows the recovery.
@@ -44,7 +46,7 @@ enum Need {
 }
 
 /// All faults, in the order of their steps in their phases. The burst is the first fault of clients, so that the others find the pools full.
-static FAULTS: [Fault; 10] = [
+static FAULTS: [Fault; 11] = [
     Fault {
         name: "stall",
         description: "The servers that the pods call don't respond, as when a database is overloaded.",
@@ -114,6 +116,13 @@ static FAULTS: [Fault; 10] = [
         seconds: 0,
         needs: Need::Nothing,
         action: Action::Kill,
+    },
+    Fault {
+        name: "lifecycle",
+        description: "Warns about a slow start, an ignored SIGTERM, a short keep-alive, a heap above the memory limit, and files that pile up.",
+        seconds: 0,
+        needs: Need::Nothing,
+        action: Action::Lifecycle,
     },
 ];
 
@@ -205,6 +214,7 @@ pub(crate) struct Faults {
     pub(crate) outage: Option<&'static Fault>,
     pub(crate) restart: Option<&'static Fault>,
     pub(crate) kill: Option<&'static Fault>,
+    pub(crate) lifecycle: Option<&'static Fault>,
     /// Selected faults that the soak can't have, and what the others can't show.
     pub(crate) omitted: Vec<LeftOut>,
 }
@@ -212,13 +222,21 @@ pub(crate) struct Faults {
 impl Faults {
     /// Keeps the selected faults that are possible. `traffic` is the reason if the workload has no port for a load.
     pub(crate) fn new(selection: &[&'static Fault], workload: &Workload, traffic: Result<&Traffic, &str>) -> Self {
-        let mut faults = Self { repeated: Vec::new(), outage: None, restart: None, kill: None, omitted: Vec::new() };
+        let mut faults = Self {
+            repeated: Vec::new(),
+            outage: None,
+            restart: None,
+            kill: None,
+            lifecycle: None,
+            omitted: Vec::new(),
+        };
         let mut obstacles: Vec<(LeftOut, Vec<&Fault>)> = Vec::new();
         for &fault in selection {
             match (fault.find_obstacle(workload, traffic), fault.action) {
                 (None, Action::Restart) => faults.restart = workload.can_restart().then_some(fault),
                 (None, Action::Outage) => faults.outage = Some(fault),
                 (None, Action::Kill) => faults.kill = Some(fault),
+                (None, Action::Lifecycle) => faults.lifecycle = Some(fault),
                 (None, _) => faults.repeated.push(fault),
                 (Some(obstacle), _) => match obstacles.iter_mut().find(|(known, _)| *known == obstacle) {
                     Some((_, group)) => group.push(fault),
@@ -235,6 +253,9 @@ impl Faults {
         }
         if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| !faults.repeated.is_empty()) {
             faults.omitted.push(without_inspector("what faults leave behind", obstacle));
+        }
+        if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| faults.lifecycle.is_some()) {
+            faults.omitted.push(without_inspector("how the pods start, stop and idle", obstacle));
         }
         // The other clients wait for a response, which shows whether they have passed the proxy.
         let is_silent =
@@ -261,6 +282,12 @@ impl Faults {
             let part = format!("the fault {}", fault.name);
             self.omitted.push(LeftOut { part, reason: reason.into(), fix: fix.into(), is_denied: false });
         }
+    }
+
+    /// Returns the burst, if it occurs once more before the restart. The faults of the network have emptied the pools by then.
+    pub(crate) fn refill(&self) -> Option<&'static Fault> {
+        let burst = self.repeated.iter().copied().find(|it| it.action == Action::Clients(ClientBehavior::Burst));
+        self.lifecycle.and(self.restart).and(burst)
     }
 
     pub(crate) const fn replaces_pods(&self) -> bool {

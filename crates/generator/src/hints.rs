@@ -267,6 +267,9 @@ impl Design<'_> {
             let signal = if self.options.no_signals { "without signals" } else { "with a signal to a JVM or Node.js" };
             actions.push(format!("inspects the pods, {signal}"));
         }
+        if self.keep_alive_traffic().is_some_and(|traffic| traffic.load_balancer.is_some()) {
+            actions.push("leaves two connections to each pod idle for a minute".into());
+        }
         if !faults.repeated.is_empty() {
             actions
                 .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
@@ -281,7 +284,8 @@ impl Design<'_> {
             actions.push("replaces all pods three times".into());
         }
         if faults.restart.is_some() {
-            actions.push("restarts all pods".into());
+            let pools = if faults.refill().is_some() { ", right after another burst" } else { "" };
+            actions.push(format!("restarts all pods{pools}"));
         }
         if faults.kill.is_some() {
             actions.push(match workload.killed_pods() {

@@ -123,7 +123,7 @@ pub(crate) fn serves_clients(workload: &Workload, container: &Container) -> bool
     find_all(workload).iter().any(|port| port.has_clients_name() && is_own(port))
 }
 
-fn find_all(workload: &Workload) -> Vec<Port<'_>> {
+pub(crate) fn find_all(workload: &Workload) -> Vec<Port<'_>> {
     let mut all = Vec::new();
     for service in workload.services.iter().filter(|service| selects(service, workload)) {
         let ports = service.spec.iter().flat_map(|spec| spec.ports.iter().flatten());

@@ -181,16 +181,21 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
                     outages/outage-1 outages/outage-2 outages/outage-3 outages/reconnect \
-                    calm/calm calm/no-requests restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
+                    calm/calm calm/no-requests fill-pools/fill-pools \
+                    restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
     let (first, last) = ("cycle.number == 1", "cycle.number == 4");
     let outages =
         format!("{first} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
-    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, last, last]));
+    let refill = format!("{last} && steps.burst.state == 'Succeeded'");
+    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, refill, last, last]));
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
-        assert_eq!(filtered["outside"], json!({"phases": ["client-faults", "network-faults", "outages"]}));
+        assert_eq!(
+            filtered["outside"],
+            json!({"phases": ["client-faults", "network-faults", "outages", "fill-pools"]})
+        );
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
     assert!(hints.contains("4 cycles of faults, and takes about 19 minutes") && hints.contains("databases"), "{hints}");
@@ -557,7 +562,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm fill-pools restart kill rollback warm-up-again after-rollback"
     );
 }
 

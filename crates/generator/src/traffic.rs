@@ -4,7 +4,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use crate::{
-    TestOptions, Workload,
+    TestOptions, Workload, load_balancers,
     neighbors::{self, OwnService},
     openapi::{self, Document, Omissions},
     options::OptionsExt,
@@ -32,6 +32,8 @@ pub(crate) struct Traffic {
     pub(crate) own_service: Option<OwnService>,
     /// Name of a pod of another workload that gets a part of the requests.
     pub(crate) neighbor: Option<String>,
+    /// Kind and name of an object that puts a load balancer in front of the port.
+    pub(crate) load_balancer: Option<String>,
     /// Number of the port in the pods.
     pub(crate) pod_port: i32,
     pub(crate) has_tls: bool,
@@ -107,6 +109,7 @@ impl Traffic {
             is_headless: port.is_headless() && own_service.is_none(),
             neighbor: neighbor.filter(|_| own_service.is_none()),
             own_service,
+            load_balancer: load_balancers::find(workload, port.target),
             pod_port: port.target,
             timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
             base_url: format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" }),
@@ -127,7 +130,7 @@ impl Traffic {
         match &self.request {
             Request::Http { requests, .. } => match &requests.all[..] {
                 [HttpRequest { path, method: None, .. }] => {
-                    format!("The load gets {base_url}{path}. To change that, use --port and --path.")
+                    format!("The load sends GET {base_url}{path}. To change that, use --port and --path.")
                 }
                 all if !self.omissions.is_empty() => {
                     let omitted: usize = self.omissions.values().map(Vec::len).sum();

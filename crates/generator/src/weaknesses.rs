@@ -5,26 +5,28 @@
 use std::collections::BTreeMap;
 
 use crate::{Design, Workload, WorkloadKind, ports::has_clients, workload::Strategy};
+use soak_api::status::test_plan::Suspect;
 
-const NO_READINESS: &str = "There is no readiness probe, so new pods get requests too early";
-const NO_PRE_STOP: &str = "There is no preStop hook, so a pod can stop while the Service still sends it requests";
-const ALL_AT_ONCE: &str = "The update strategy stops all pods at the same time";
+const NO_READINESS: &str = Suspect::NoReadinessProbe.describe();
+const NO_PRE_STOP: &str = Suspect::NoPreStop.describe();
+const ALL_AT_ONCE: &str = Suspect::UpdateOfAll.describe();
 
 /// Returns the weaknesses that make requests fail, by the name of the part of a test in which they do.
-pub(crate) fn suspects(design: &Design<'_>) -> BTreeMap<String, Vec<String>> {
+pub(crate) fn suspects(design: &Design<'_>) -> BTreeMap<String, Vec<Suspect>> {
     let workload = design.workload;
-    let of_any_part =
-        [lacks_pre_stop(workload).then_some(NO_PRE_STOP), lacks_readiness(workload).then_some(NO_READINESS)];
-    let of_rollout = workload.updates_all_at_once().then_some(ALL_AT_ONCE);
-    let of_kill =
-        (workload.killed_pods() >= workload.replicas()).then_some("The disruption budget allows all pods to stop");
+    let of_any_part = [
+        lacks_pre_stop(workload).then_some(Suspect::NoPreStop),
+        lacks_readiness(workload).then_some(Suspect::NoReadinessProbe),
+    ];
+    let of_rollout = workload.updates_all_at_once().then_some(Suspect::UpdateOfAll);
+    let of_kill = (workload.killed_pods() >= workload.replicas()).then_some(Suspect::BudgetForAll);
     let mut parts = Vec::from_iter(design.faults.restart.map(|fault| (fault.name, of_rollout)));
     parts.extend(design.faults.kill.map(|fault| (fault.name, of_kill.filter(|_| workload.replicas() > 1))));
     if design.release.is_some() {
         parts.extend([("rollout", of_rollout), ("rollback", of_rollout)]);
     }
-    let describe = |(part, own): (&str, Option<&str>)| {
-        let all: Vec<String> = own.into_iter().chain(of_any_part.into_iter().flatten()).map(str::to_owned).collect();
+    let describe = |(part, own): (&str, Option<Suspect>)| {
+        let all: Vec<Suspect> = own.into_iter().chain(of_any_part.into_iter().flatten()).collect();
         (design.has_load() && !all.is_empty()).then(|| (part.to_owned(), all))
     };
     parts.into_iter().filter_map(describe).collect()
@@ -60,7 +62,7 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
         }
     };
     let effect = if workload.pods.strategy == Strategy::Partitioned {
-        "spares the pods below the partition"
+        "doesn't affect the pods below the partition"
     } else {
         "replaces no pod"
     };
@@ -85,7 +87,7 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
         serves && replicas > 1 && workload.updates_all_at_once(),
         ALL_AT_ONCE,
         &if design.release.is_some() {
-            "The gate excuses the requests that fail then.".to_owned()
+            "The gate doesn't count the requests that fail then.".to_owned()
         } else {
             fails(restart)
         },
@@ -110,7 +112,7 @@ pub(crate) fn find(design: &Design<'_>) -> Vec<String> {
         Some((name, 0)) => add(
             true,
             &format!("The disruption budget {name} blocks each drain"),
-            &with_kill("The fault kill shows whether a pod can be spared."),
+            &with_kill("The fault kill shows whether the service can do without a pod."),
         ),
         Some((name, allowed)) => {
             add(

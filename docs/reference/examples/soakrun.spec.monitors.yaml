@@ -30,6 +30,8 @@ monitors:
       pprofPort: 6060
       gauges: {port: 8080, path: /metrics, names: [shop_open_carts]}
       residues: {calmTime: 2m}
+      lifecycle:
+        keepAlive: {port: 8080, url: "http://shop/items/1", loadBalancer: Ingress shop}
       ignore: [lru.(*Cache).Add, processes]
   - name: replicas
     resource:

@@ -8,12 +8,17 @@ import (
 )
 
 var programs = map[string]func(*http.ServeMux){
-	"cached-shop":   cachedShop,
-	"cache":         cache,
-	"retrying-shop": retryingShop,
-	"prices":        prices,
-	"audited-shop":  auditedShop,
-	"audit":         audit,
+	"cached-shop":     cachedShop,
+	"cache":           cache,
+	"retrying-shop":   retryingShop,
+	"prices":          prices,
+	"audited-shop":    auditedShop,
+	"audit":           audit,
+	"shop":            shop,
+	"syncing-shop":    syncingShop,
+	"exporting-shop":  exportingShop,
+	"preloading-shop": preloadingShop,
+	"catalog":         catalog,
 }
 
 func main() {

@@ -16,7 +16,7 @@ use soak_analysis::load::Tick;
 use soak_api::{
     RunState, SoakRun,
     checkpoint::{Alert, Failure, Inspection, OutputValue, RunPhase, SectionKind, StepKey},
-    findings::Restart,
+    findings::{Restart, Stop},
 };
 use soak_helper::ephemeral::inspect::Line;
 
@@ -80,6 +80,9 @@ pub struct Inspector {
     /// Time at which the container has ended, or its pod was deleted.
     pub ended_at: Option<DateTime<Utc>>,
     pub ran_out_of_memory: bool,
+    /// Stop of the container after the deletion of its pod.
+    #[serde(default)]
+    pub stop: Option<Stop>,
 }
 
 /// Part of a result that doesn't depend on exact figures.

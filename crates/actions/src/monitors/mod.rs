@@ -47,7 +47,7 @@ use soak_net::{
 };
 use soak_plan::monitor::{MonitorError, MonitorObservation, MonitorPlan, Subject, SubjectEvaluation};
 
-pub use inspectors::{InspectorNames, InspectorSettings, Redact, SavedLog, Signals, stop_inspectors};
+pub use inspectors::{InspectorNames, InspectorSettings, Redact, SavedLog, Signals, follow_stop, stop_inspectors};
 
 pub use logs::IgnoredTimes;
 

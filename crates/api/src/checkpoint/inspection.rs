@@ -215,6 +215,11 @@ pub struct Site {
     pub track: Track,
 }
 
+impl Site {
+    /// End of the name of a site of processes that have ended, and that their parent hasn't reaped.
+    pub const ZOMBIE: &str = " (zombie)";
+}
+
 /// Course of one resource, and of the sites that have grown most.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

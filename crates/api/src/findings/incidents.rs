@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Dependency, Diagnosis, Finding, Outage, RestartCause};
+use super::{Dependency, Diagnosis, Finding, Lifecycle, Outage, RestartCause};
 use crate::{
     Reason,
     checkpoint::{Cause, SectionKind, TimeRange},
@@ -29,6 +29,9 @@ pub struct Incidents {
     /// Servers that the targets of these faults have called, the busiest one first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<Dependency>,
+    /// Worst measurements of how the inspected containers start, stop and idle.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lifecycle: Option<Box<Lifecycle>>,
     /// Changes that the spec makes to the results of the rules. Unset without any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<RulePolicy>,

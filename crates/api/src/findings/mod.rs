@@ -5,6 +5,7 @@
 mod dependency;
 mod diagnosis;
 mod incidents;
+mod lifecycle;
 mod outage;
 mod restart;
 
@@ -17,6 +18,7 @@ use crate::checkpoint::Cause;
 pub use dependency::Dependency;
 pub use diagnosis::Diagnosis;
 pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents, RulePolicy};
+pub use lifecycle::{Files, FirstProcess, KeepAlive, Lifecycle, OversizedHeap, Start, Stop, StopEnd};
 pub use outage::{Outage, OutageGrowth, RequestEffect};
 pub use restart::{ContainerEnd, Probes, Restart, RestartCause};
 
@@ -59,6 +61,16 @@ pub enum FindingKind {
     GrowingQueue,
     /// Warning: requests wait on dead connections without a timeout.
     HungRequests,
+    /// Warning: the start takes much of the time that the liveness probe allows.
+    SlowStart,
+    /// Warning: a container is killed at the end of its grace period.
+    IgnoredSigterm,
+    /// Warning: the server closes idle connections before its load balancer does.
+    ShortKeepAlive,
+    /// Warning: the heap may grow beyond the memory limit of its container.
+    OversizedHeap,
+    /// Warning: the requests leave files behind.
+    GrowingFiles,
     /// A line of a log has matched a pattern.
     LogMatch,
     /// Too many requests have failed.

@@ -205,6 +205,9 @@ pub struct PodLeaksMonitor {
     /// Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources
     /// in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
     pub residues: Option<ResidueSearch>,
+    /// Warnings about how the container starts, stops and idles: a start that its liveness probe barely allows, an ignored `SIGTERM`, a
+    /// heap limit above the memory limit, and files that pile up. The verdict waits up to a minute for pods that stop.
+    pub lifecycle: Option<LifecycleSearch>,
     /// Growth that is expected, such as that of a cache. Each item is a resource, such as `memory`, or a part of the name of a function,
     /// a class, a file or a peer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -220,6 +223,30 @@ pub struct ResidueSearch {
     /// Time within which a healthy program releases what a fault has taken. If a residue is suspected, the verdict waits until the last
     /// fault is that old. Defaults to 100s.
     pub calm_time: Option<Duration>,
+}
+
+/// Search for mistakes in how a container starts, stops and idles.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LifecycleSearch {
+    /// Port behind a load balancer. Two connections stay idle on it, and get a warning if the server closes them within 55s.
+    pub keep_alive: Option<KeepAlivePort>,
+}
+
+/// Port that speaks HTTP/1.1 to a load balancer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct KeepAlivePort {
+    /// Port of the pod.
+    #[schemars(range(min = 1))]
+    pub port: u16,
+    /// Scheme, header `Host` and path of the GET request on each connection. If the port has an HTTP probe, its request is sent instead.
+    #[schemars(length(min = 1, max = 2048))]
+    pub url: String,
+    /// Name of the load balancer in the warning, such as `Ingress shop`.
+    #[schemars(length(min = 1, max = 160))]
+    pub load_balancer: String,
 }
 
 /// Prometheus metrics that a pod serves with HTTP.

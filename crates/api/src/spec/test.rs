@@ -90,7 +90,7 @@ pub struct TestOptions {
     /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
     #[arg(long)]
     pub duration: Option<Duration>,
-    /// Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus
+    /// Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle. A minus
     /// leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.
     #[arg(long, value_name = "LIST", value_delimiter = ',', allow_hyphen_values = true)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

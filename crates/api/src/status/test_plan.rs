@@ -53,7 +53,8 @@ pub struct TestPlan {
     pub notes: Vec<String>,
     /// Settings of the workload that can explain failed requests, by the part of the test.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub suspects: BTreeMap<String, Vec<String>>,
+    #[schemars(with = "BTreeMap<String, Vec<String>>")]
+    pub suspects: BTreeMap<String, Vec<Suspect>>,
     /// Parts of the test that are left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,
@@ -63,6 +64,35 @@ pub struct TestPlan {
     pub digest: Option<String>,
     /// Call of `kubectl soak test` that has started the test.
     pub command: Option<String>,
+}
+
+/// Setting of a workload that makes requests fail while its pods are replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Suspect {
+    /// The update strategy stops all pods together.
+    UpdateOfAll,
+    /// The disruption budget allows that.
+    BudgetForAll,
+    /// No container has a `preStop` hook.
+    NoPreStop,
+    /// No container has a readiness probe.
+    NoReadinessProbe,
+    /// Setting that only another release knows.
+    #[serde(other)]
+    Other,
+}
+
+impl Suspect {
+    /// Returns a sentence without its period.
+    pub const fn describe(self) -> &'static str {
+        match self {
+            Self::UpdateOfAll => "The update strategy stops all pods at the same time",
+            Self::BudgetForAll => "The disruption budget allows all pods to stop",
+            Self::NoPreStop => "There is no preStop hook, so a pod can stop while the Service still sends it requests",
+            Self::NoReadinessProbe => "There is no readiness probe, so new pods get requests too early",
+            Self::Other => "A setting of the workload can be the cause",
+        }
+    }
 }
 
 /// Gain of a longer test.

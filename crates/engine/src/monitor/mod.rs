@@ -8,6 +8,7 @@
 
 mod freshness;
 mod gaps;
+pub(crate) mod lifecycle;
 mod restarts;
 mod samples;
 
@@ -136,6 +137,9 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     update_summary(&mut alerts);
     status.alerts = Some(alerts);
     signals::store(status, context);
+    if status.termination.is_none() {
+        lifecycle::store(plan, status, context);
+    }
 }
 
 /// Tells the user at once, and only once, that a `podLeaks` monitor can't measure a resource.

@@ -104,7 +104,9 @@ pub(super) fn check_completion(plan: &Plan, status: &mut RunState, context: &mut
             context.has_reached(started + duration.as_chrono() + excluded_time(status, context))
         });
     let result = if is_complete || is_expired {
-        if checks::leaks::calm_end::delays_verdict(plan, status, context) || !loads::finish(status) {
+        let is_delayed = checks::leaks::calm_end::delays_verdict(plan, status, context)
+            || !status.loads.iter().any(|load| load.is_over) && monitor::lifecycle::delays_verdict(context);
+        if is_delayed || !loads::finish(status) {
             return;
         }
         checks::update_results(plan, status, context);

@@ -9,7 +9,7 @@ use crate::{Context, faults, monitor, signals};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
-    findings::{FaultBehavior, Finding, Incidents, MAX_STATUS_FINDINGS, Outage},
+    findings::{FaultBehavior, Finding, Incidents, Lifecycle, MAX_STATUS_FINDINGS, Outage},
     records::{AlertRecord, CycleRecord, Environment, LoadRecord, MonitorRecord, RunRef, SummaryRecord, Verdict},
     spec::{monitor::AlertPolicy, step::InjectStep},
 };
@@ -60,8 +60,12 @@ fn add_spec(plan: &Plan, section: SectionKind, incidents: &mut Incidents) {
 /// Derives the findings again if the decision can have changed them.
 pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let before = context.run.status.as_ref();
-    if before.is_some_and(|it| count_events(it) == count_events(status) && it.check_results() == status.check_results())
-    {
+    let is_same = |old: &RunState| {
+        count_events(old) == count_events(status)
+            && old.check_results() == status.check_results()
+            && lifecycle(old) == lifecycle(status)
+    };
+    if before.is_some_and(is_same) {
         return;
     }
     let verdict = status.termination.as_ref().map_or_else(
@@ -78,6 +82,10 @@ pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) 
     status.findings.truncate(MAX_STATUS_FINDINGS);
     status.warnings = soak_findings::find_warnings(&summary, &[]);
     status.warnings.truncate(MAX_STATUS_FINDINGS);
+}
+
+fn lifecycle(status: &RunState) -> Option<&Lifecycle> {
+    status.incidents.as_ref()?.lifecycle.as_deref()
 }
 
 /// Returns numbers that change with each event that can change the findings.

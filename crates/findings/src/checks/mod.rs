@@ -3,6 +3,7 @@
 //! This folder may use the words and the advice.
 
 mod leaks;
+mod replacement;
 mod requests;
 
 use chrono::{DateTime, Utc};
@@ -80,7 +81,7 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
     let described = described.or_else(|| describe_for_test(run, evidence));
     let first_at = evidence.periods.iter().map(|period| period.from).min();
     let advice = advice::for_check(kind, check, run.reader);
-    let finding = Finding {
+    let mut finding = Finding {
         id: words::id(kind, &status.name),
         kind,
         message: described.unwrap_or_else(|| describe_figures(run, check)),
@@ -91,6 +92,9 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
         skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: status.name.clone() },
     };
+    if let Some(plan) = run.reader.test().filter(|_| kind == FindingKind::LostRequests) {
+        replacement::explain(&mut finding, plan, &run.incidents.dependencies, &evidence.failed_requests);
+    }
     let is_of_requests = evidence.metric_name().figure().is_some() && kind != FindingKind::Regression;
     Found { finding, rank, role: if is_of_requests { Role::BadRequests(evidence.periods.clone()) } else { Role::None } }
 }

@@ -97,6 +97,7 @@ pub fn name_of_step<'a>(phase: &'a str, step: &'a str) -> &'a str {
         (_, "no-requests") => IDLE,
         (_, "reconnect") => BETWEEN,
         ("outages", _) => OUTAGE,
+        ("fill-pools", _) => "burst",
         // A repair has the name of its fault, and a slash.
         ("client-faults" | "network-faults", _) => step.split_once('/').map_or(step, |(fault, _)| fault),
         ("replace", "restart" | "restarted" | "old-pods-stop") => RESTART,
@@ -127,6 +128,7 @@ pub(crate) fn origin(finding: &Finding) -> Option<&str> {
     match (finding.kind, &finding.source, finding.during.as_deref()) {
         (FindingKind::Leak, ..) => Some(LEAKS),
         (FindingKind::Spin, ..) => Some(IDLE),
+        (FindingKind::SlowStart | FindingKind::IgnoredSigterm, ..) => Some(RESTART),
         (FindingKind::ChangedResponse | FindingKind::Regression, ..) => Some(COMPARISON),
         (_, Cause::Step { phase, step }, _) => Some(name_of_step(phase, step)),
         (_, _, Some(during)) => Some(
@@ -134,6 +136,10 @@ pub(crate) fn origin(finding: &Finding) -> Option<&str> {
         ),
         _ => None,
     }
+}
+
+pub(crate) fn replaces_pods(part: &str) -> bool {
+    [RESTART, KILL, "rollout", "rollback"].contains(&part)
 }
 
 /// Returns the faults of a plan that occur in each round.

@@ -38,7 +38,7 @@ pub(super) fn check(run: &Run<'_>, result: &FaultResult) -> Option<Claim> {
 }
 
 /// Returns whether a leak or a residue explains the growth.
-fn has_error_about_memory(run: &Run<'_>) -> bool {
+pub(super) fn has_error_about_memory(run: &Run<'_>) -> bool {
     let is_memory = |resource: &Resource| matches!(resource, Resource::Heap | Resource::Memory);
     run.summary.checks.iter().filter(|check| check.status.outcome == Outcome::Failed).any(|check| {
         let leaking = check.evidence.leak.as_ref().and_then(|leak| leak.resource.as_ref());

@@ -69,7 +69,7 @@ impl Document {
                 return Err(format!("the version must be 2.0, 3.0, 3.1 or 3.2, but is {}", cut(&version, 20)));
             }
             None => {
-                return Err("the document has no field openapi or swagger, which each description of an API has".into());
+                return Err("the document has no field openapi or swagger, which each OpenAPI spec has".into());
             }
         }
         document.check(&document.root, 1)?;
@@ -121,7 +121,7 @@ impl Document {
     /// Returns the fields of an object, or of the target of its reference.
     pub(super) fn read<'a, T: Deserialize<'a>>(&'a self, value: &'a Value) -> Result<T, String> {
         serde_path_to_error::deserialize(self.resolve(value)?)
-            .map_err(|error| format!("the description is malformed: {}", cut(&error.to_string(), MAX_QUOTE)))
+            .map_err(|error| format!("the OpenAPI spec is malformed: {}", cut(&error.to_string(), MAX_QUOTE)))
     }
 }
 

@@ -25,6 +25,7 @@ use soak_api::{
 
 const CLIENT_FAULTS: &str = "client-faults";
 const NETWORK_FAULTS: &str = "network-faults";
+const FILL_POOLS: &str = "fill-pools";
 /// Duration of a stall or a reset.
 const OUTAGE: Duration = Duration::from_secs(15);
 const EXPLANATION: [&str; 4] = [
@@ -38,7 +39,7 @@ const EXPLANATION: [&str; 4] = [
 pub(super) fn names(faults: &Faults) -> Vec<&'static str> {
     let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
     let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
-    repeated.chain(faults.outage.map(|_| outages::PHASE)).collect()
+    repeated.chain(faults.outage.map(|_| outages::PHASE)).chain(faults.refill().map(|_| FILL_POOLS)).collect()
 }
 
 impl Builder<'_> {
@@ -66,7 +67,20 @@ impl Builder<'_> {
         }
         all.extend(self.outages(first));
         all.extend(self.calm_end(last));
+        all.extend(self.fill_pools(last));
         all
+    }
+
+    /// Returns the phase with the burst before the restart. A burst that has caused a finding doesn't occur again.
+    fn fill_pools(&mut self, last: Option<&String>) -> Option<Phase> {
+        let burst = self.design.faults.refill()?;
+        self.comment(
+            &format!("phases/{FILL_POOLS}"),
+            "Another burst fills the pools, because old and new pods need their connections at the same time.",
+        );
+        let when = format!("{} && steps.{}.state == 'Succeeded'", last?, burst.name);
+        let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst) };
+        Some(Phase { on_not_recovered: Some(self.repair().into()), ..phase(FILL_POOLS, Some(&when), vec![step]) })
     }
 
     fn fault_phase(&mut self, name: &str, faults: &[&Fault]) -> Option<Phase> {
@@ -121,7 +135,7 @@ impl Builder<'_> {
                 }
             }
             Action::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
-            Action::Outage | Action::Restart | Action::Kill => {}
+            Action::Outage | Action::Restart | Action::Kill | Action::Lifecycle => {}
         }
         steps::inject(fault.name, template)
     }

@@ -7,8 +7,8 @@ use soak_api::{
     gitops::Tool,
     spec::{
         monitor::{
-            AlertPolicy, AlertRule, Monitor, PodHealthMonitor, PodLeaksMonitor, PodLogsMonitor, PodUsageMonitor,
-            ResidueSearch, Severity,
+            AlertPolicy, AlertRule, KeepAlivePort, LifecycleSearch, Monitor, PodHealthMonitor, PodLeaksMonitor,
+            PodLogsMonitor, PodUsageMonitor, ResidueSearch, Severity,
         },
         step::ResourceRef,
     },
@@ -26,6 +26,8 @@ const ERRORS: [&str; 3] = [
 /// Time for which a pod can wait for a node, which an autoscaler may add, and for its creation. The waits of the steps are longer.
 const SCHEDULING_TIME: Duration = Duration::from_secs(240);
 const CREATION_TIME: Duration = Duration::from_secs(120);
+/// Maximum length of the path for idle connections.
+const MAX_PATH: usize = 512;
 
 impl Builder<'_> {
     pub(super) fn monitors(&mut self) -> Vec<Monitor> {
@@ -105,6 +107,9 @@ impl Builder<'_> {
                 "With `residues`, it also fails the run if a fault leaves some of them behind each time.",
             );
         }
+        if let Some(fault) = faults.lifecycle {
+            self.comment("monitors/pods/podLeaks/lifecycle", fault.description);
+        }
         // A heap has a sample in every second interval. A short run needs twice as many as a decision does, because inspectors can start late.
         let lifetime = times.unbroken_seconds() + if release.is_some() { WARM_UP_SECONDS } else { 0 };
         let interval = (lifetime < 250).then(|| Duration::from_secs((lifetime / 50).max(1)));
@@ -113,6 +118,7 @@ impl Builder<'_> {
             owner: Some(workload.owner()),
             container: self.container(),
             residues,
+            lifecycle: faults.lifecycle.map(|_| LifecycleSearch { keep_alive: self.keep_alive() }),
             force_collections: options.no_signals.then_some(false),
             profile_cpu: release.is_some() && self.design.has_load() && !options.no_signals,
             ignore: options
@@ -124,6 +130,19 @@ impl Builder<'_> {
             ..PodLeaksMonitor::default()
         };
         Monitor { interval, pod_leaks: Some(pods), ..named("pods") }
+    }
+
+    fn keep_alive(&self) -> Option<KeepAlivePort> {
+        let traffic = self.design.keep_alive_traffic()?;
+        let requests = traffic.http_requests().into_iter().flat_map(|requests| &requests.all);
+        let mut paths = requests.filter(|request| request.method.is_none()).map(|request| request.path.as_str());
+        // The inspector has no values for variables.
+        let path = paths.find(|path| !path.contains("$(") && path.len() <= MAX_PATH).unwrap_or("/");
+        Some(KeepAlivePort {
+            port: traffic.pod_port.try_into().ok()?,
+            url: escape(&format!("{}{path}", traffic.base_url)),
+            load_balancer: escape(traffic.load_balancer.as_ref()?),
+        })
     }
 
     fn usage(&self) -> Monitor {
@@ -143,7 +162,7 @@ impl Builder<'_> {
             "Fails the run if a line matches one of these regular expressions. `ignore` takes exceptions.",
         );
         self.comment("monitors/logs/podLogs/outside", "Healthy servers log these lines when a client aborts.");
-        self.comment("monitors/crashes", "The same for lines that no fault excuses.");
+        self.comment("monitors/crashes", "The same for lines that also count during faults.");
         self.comment("monitors/errors", "Without a load, only the log can show that the pods fail at their work.");
         let Design { workload, options, faults, .. } = self.design;
         let search = |patterns: &[&[&str]], policy| PodLogsMonitor {

@@ -88,5 +88,30 @@ fn test_keeps_weaknesses_for_its_findings() {
     assert!(plan(&workload, "all", None).plan.suspects.is_empty());
     workload.pods.template.spec.as_mut().unwrap().containers[0].lifecycle = None;
     let soak = plan(&workload, "all", None);
-    assert!(soak.plan.suspects["restart"][0].contains("preStop") && !soak.hints.concat().contains("preStop"));
+    assert!(
+        soak.plan.suspects["restart"][0].describe().contains("preStop") && !soak.hints.concat().contains("preStop")
+    );
+}
+
+#[test]
+fn only_lifecycle_adds_its_measurements_and_fills_pools_before_restart() {
+    let has_parts = |workload: &Workload, faults| {
+        let spec = plan(workload, faults, None).spec;
+        let search = spec.monitors.iter().find_map(|it| it.pod_leaks.as_ref()?.lifecycle.as_ref());
+        let before_restart = spec.phases.iter().take_while(|phase| phase.name != "restart").last();
+        (
+            search.is_some(),
+            search.is_some_and(|it| it.keep_alive.is_some()),
+            before_restart.unwrap().name == "fill-pools",
+        )
+    };
+    let mut workload = shop();
+    assert_eq!(has_parts(&workload, "all"), (true, false, true));
+    workload.services[2].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
+    assert_eq!(has_parts(&workload, "all,-burst"), (true, true, false));
+    for faults in ["all,-lifecycle", "burst,restart"] {
+        assert_eq!(has_parts(&workload, faults), (false, false, false));
+    }
+    let denied = Workload { can_list_ingresses: false, ..shop() };
+    assert_eq!(plan(&denied, "all", None).plan.left_out[0].part, "the keep-alive timeout");
 }

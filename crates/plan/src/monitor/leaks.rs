@@ -6,6 +6,7 @@ use super::{Readings, starvation};
 use soak_analysis::Range;
 use soak_api::{
     checkpoint::{GapCause, Inspection, Resource, Starvation},
+    findings::Lifecycle,
     records::{Collection, Profiling},
     spec::monitor::{MAX_GAUGES, PodLeaksMonitor},
 };
@@ -35,6 +36,10 @@ pub(super) const FIELDS: &[&str] = &[
 
 /// Returns the invalid field of a monitor with its problem.
 pub(super) fn check(monitor: &PodLeaksMonitor) -> Result<(), (&'static str, String)> {
+    let url = monitor.lifecycle.as_ref().and_then(|it| it.keep_alive.as_ref()).map(|port| port.url.as_str());
+    if url.is_some_and(|url| !["http://", "https://", "${"].iter().any(|start| url.starts_with(start))) {
+        return Err(("lifecycle.keepAlive.url", "must start with http:// or https://".into()));
+    }
     let Some(gauges) = &monitor.gauges else { return Ok(()) };
     let is_name = |name: &String| name.chars().all(|it| it.is_ascii_alphanumeric() || "_:".contains(it));
     if !(1..=MAX_GAUGES).contains(&gauges.names.len()) || !gauges.names.iter().all(is_name) {
@@ -71,6 +76,8 @@ pub struct Inspections {
     pub latest: Vec<Arc<Inspection>>,
     /// Readings of these containers.
     pub readings: Vec<ContainerReadings>,
+    /// Measurements of how containers start, stop and idle.
+    pub lifecycles: Vec<(Arc<Inspection>, Arc<Lifecycle>)>,
     /// Lowest and highest of the latest values of the running containers.
     pub values: BTreeMap<Resource, Range>,
     /// Number of running pods that match the selector, but are not inspected.

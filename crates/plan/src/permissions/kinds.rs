@@ -123,9 +123,9 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                     rule(LIST, On::Peers(Resource::POD))
                         .when(When::HasPeerService)
                         .at_most(Optional("the fault affects the pods of the Service only on its ports")),
-                    rule(LIST, On::Other(Resource::SERVICE))
-                        .when(When::HasOutgoingPeers)
-                        .at_most(Optional("peers have no names, and the Services of the workload are not spared")),
+                    rule(LIST, On::Other(Resource::SERVICE)).when(When::HasOutgoingPeers).at_most(Optional(
+                        "dependencies have no names, and the Services of the workload are affected too",
+                    )),
                     EXEC.when(When::UsesHelper),
                     CHANGE.subresource("ephemeralcontainers").when(When::UsesContainer).checked(Check::Change),
                     READ.subresource("log").when(When::UsesContainer).checked(Check::Change),

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, EphemeralContainer, Pod};
 use kube::{ResourceExt, api::ObjectMeta};
 
 use crate::recording::{Attempt, End, Inspector, Recording, Verdict};
-use soak_actions::steps::injection_result;
+use soak_actions::{monitors::follow_stop, steps::injection_result};
 use soak_analysis::load::Tick;
 use soak_api::{
     FailureInjection, SoakRun,
@@ -135,6 +135,7 @@ impl Notes {
                     if !is_active || pod.metadata.deletion_timestamp.is_some() {
                         known.ended_at.get_or_insert(now);
                     }
+                    known.stop = follow_stop(known.stop, pod, &target.name);
                     known.ran_out_of_memory |= was_killed_for_memory(target, known.inspection.restarts);
                 }
                 (None, Some(target)) if is_active => {
@@ -146,6 +147,7 @@ impl Notes {
                         lines: Vec::new(),
                         ended_at: None,
                         ran_out_of_memory: false,
+                        stop: None,
                     });
                 }
                 _ => {}
@@ -220,6 +222,10 @@ impl Notes {
         attempts.sort_by_key(|attempt| attempt.started_at);
         let SoakRun { metadata: ObjectMeta { name, namespace, uid, .. }, spec, status } = run;
         let status = status.unwrap_or_default();
+        // Other runs don't wait for the pods that stop.
+        if spec.monitors.iter().filter_map(|it| it.pod_leaks.as_ref()).all(|it| it.lifecycle.is_none()) {
+            self.inspectors.iter_mut().for_each(|inspector| inspector.stop = None);
+        }
         Ok(Recording {
             run: SoakRun { metadata: ObjectMeta { name, namespace, uid, ..ObjectMeta::default() }, spec, status: None },
             started_at: status.started_at.with_context(|| format!("the run has not started: {}", status.message))?,

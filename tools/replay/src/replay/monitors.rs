@@ -93,7 +93,7 @@ impl Log<'_> {
             self.read_lines += 1;
         }
         if self.recorded.ended_at.is_some_and(|at| at <= now) {
-            self.reader.end(self.recorded.ran_out_of_memory);
+            self.reader.end(self.recorded.ran_out_of_memory, self.recorded.stop);
         }
     }
 }

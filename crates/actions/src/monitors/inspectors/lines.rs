@@ -8,7 +8,10 @@ use tokio::sync::Notify;
 use super::Signals;
 use soak_analysis::Range;
 use soak_api::{
-    checkpoint::{CpuProfile, CpuSample, Frame, Inspection, Reading, Resource, ResourceSeries, Starvation, Waits},
+    checkpoint::{
+        CpuProfile, CpuSample, Frame, Inspection, Reading, Resource, ResourceSeries, Starvation, Track, Waits,
+    },
+    findings::{KeepAlive, Lifecycle, Stop},
     records::{Collection, Profiling},
     spec::monitor::PodLeaksMonitor,
     text,
@@ -31,6 +34,7 @@ pub(super) struct Received {
     pub(super) readings: Arc<Readings>,
     /// Readings at the latest time at which the container was known to run normally.
     pub(super) confirmed_readings: Arc<Readings>,
+    pub(super) lifecycle: Arc<Lifecycle>,
     /// Whether the pod is being deleted.
     pub(super) is_stopping: bool,
     /// Latest values.
@@ -58,6 +62,7 @@ impl Received {
             inspection: Arc::new(inspection),
             readings: Arc::default(),
             confirmed_readings: Arc::default(),
+            lifecycle: Arc::default(),
             is_stopping: false,
             values: BTreeMap::new(),
             heard_at: Instant::now(),
@@ -83,6 +88,9 @@ impl Received {
         results.collections.append(&mut self.collections);
         results.profilings.append(&mut self.profilings);
         results.starvations.append(&mut self.starvations);
+        if *self.lifecycle != Lifecycle::default() {
+            results.lifecycles.push((self.inspection.clone(), self.lifecycle.clone()));
+        }
         let have_ended = self.has_ended || self.is_stopping;
         if !have_ended {
             self.confirmed_readings = self.readings.clone();
@@ -92,6 +100,10 @@ impl Received {
             results.latest.push(inspection.clone());
             results.readings.push(ContainerReadings { inspection, readings, have_ended });
         }
+    }
+
+    pub(super) fn set_stop(&mut self, stop: Option<Stop>) {
+        Arc::make_mut(&mut self.lifecycle).stop = stop;
     }
 
     /// Returns whether the inspector has ended, and its last lines can still arrive.
@@ -122,6 +134,7 @@ impl SavedLog {
     pub fn new(monitor: &PodLeaksMonitor, inspection: Inspection) -> Self {
         let parser = Parser {
             searches_residues: monitor.residues.is_some(),
+            load_balancer: load_balancer(monitor),
             resources: resources(monitor).collect(),
             redact: Arc::new(std::convert::identity),
             signals: Signals::default(),
@@ -136,7 +149,8 @@ impl SavedLog {
     }
 
     /// Notes that the container has ended, or that its pod is being deleted.
-    pub fn end(&mut self, ran_out_of_memory: bool) {
+    pub fn end(&mut self, ran_out_of_memory: bool, stop: Option<Stop>) {
+        self.received.set_stop(stop);
         self.received.has_ended = true;
         Arc::make_mut(&mut self.received.inspection).ran_out_of_memory = ran_out_of_memory;
     }
@@ -146,10 +160,16 @@ impl SavedLog {
     }
 }
 
+/// Returns the name that a warning about idle connections has for the load balancer.
+pub(super) fn load_balancer(monitor: &PodLeaksMonitor) -> Option<String> {
+    Some(monitor.lifecycle.as_ref()?.keep_alive.as_ref()?.load_balancer.clone())
+}
+
 /// Settings with which the lines of a log are read.
 pub(super) struct Parser {
     /// Whether faults wait for the readings.
     pub(super) searches_residues: bool,
+    pub(super) load_balancer: Option<String>,
     /// Resources of the monitor. The target can write to the log too, so others are ignored.
     pub(super) resources: Vec<Resource>,
     pub(super) redact: Redact,
@@ -201,6 +221,10 @@ impl Parser {
             Line::Waits(waits) => {
                 let waits = Waits { pod: received.inspection.pod.clone(), ..self.clean_waits(waits) };
                 Arc::make_mut(&mut received.readings).waits = Some(waits);
+            }
+            Line::Lifecycle(new) => {
+                received.lifecycle =
+                    Arc::new(Lifecycle { stop: received.lifecycle.stop, ..self.clean_lifecycle(*new) });
             }
             Line::Collection { at, milliseconds } => {
                 Arc::make_mut(&mut received.inspection).pause_milliseconds = milliseconds;
@@ -259,6 +283,23 @@ impl Parser {
         let names = profile.functions.iter_mut().flat_map(|it| [&mut it.function, &mut it.file]);
         names.for_each(|name| self.clean_text(name, ResourceSeries::MAX_NAME_BYTES));
         profile
+    }
+
+    fn clean_lifecycle(&self, mut new: Lifecycle) -> Lifecycle {
+        new.keep_alive =
+            new.keep_alive.zip(self.load_balancer.clone()).map(|(it, load_balancer)| KeepAlive { load_balancer, ..it });
+        let mut names = Vec::from_iter(&mut new.crowded_directory);
+        names.extend(new.first_process.as_mut().map(|it| &mut it.name));
+        names.extend(new.keep_alive.iter_mut().flat_map(|it| [&mut it.server, &mut it.load_balancer]));
+        if let Some(files) = &mut new.files {
+            files.lowest_counts.truncate(Track::BUCKETS);
+            files.lowest_counts.shrink_to_fit();
+            names.push(&mut files.directory);
+        }
+        for name in names {
+            self.clean_text(name, ResourceSeries::MAX_NAME_BYTES);
+        }
+        new
     }
 
     fn clean_waits(&self, mut waits: Waits) -> Waits {

@@ -2,12 +2,14 @@
 //!
 //! This folder may use ephemeral containers. Each evaluation starts from the state of the pods, so the operator can restart at any time.
 
+mod lifecycle;
 mod lines;
 mod peers;
 mod plan;
 mod reader;
 mod signals;
 mod stop;
+mod termination;
 mod trials;
 
 use std::{
@@ -36,6 +38,7 @@ use plan::Need;
 use reader::{Log, Reader};
 use soak_api::{
     checkpoint::{CpuSample, Inspection, Resource, SignalOutcome},
+    findings::StopEnd,
     names::label,
     spec::{monitor::PodLeaksMonitor, owner::PodFilter},
     text,
@@ -44,7 +47,7 @@ use soak_helper::{
     ExitStatus,
     ephemeral::inspect::{Collections, Config, MAX_LINE_BYTES},
 };
-use soak_limits::{clock, memory::CacheMemory};
+use soak_limits::{clock, fair, memory::CacheMemory};
 use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
 use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
 use trials::{Trial, Trials};
@@ -53,6 +56,7 @@ pub use lines::{Redact, SavedLog};
 pub use plan::InspectorNames;
 pub use signals::Signals;
 pub use stop::stop_inspectors;
+pub use termination::follow_stop;
 
 /// Maximum number of inspectors that have ended and are still kept. The status keeps the worst one.
 const MAX_ENDED: usize = MAX_INSPECTED_PODS;
@@ -120,6 +124,8 @@ pub(super) struct Inspectors {
     has_caught_up: bool,
     /// Whether an inspector was starting in the last evaluation.
     is_starting: bool,
+    /// Whether the inspectors measure the start of their containers, so that they must not be late.
+    measures_start: bool,
     skipped_pods: usize,
     serving_pods: usize,
     trials: Trials,
@@ -141,6 +147,7 @@ impl Inspectors {
             readers: Vec::new(),
             has_caught_up: false,
             is_starting: false,
+            measures_start: false,
             skipped_pods: 0,
             serving_pods: 0,
             trials: Trials::default(),
@@ -174,6 +181,10 @@ impl Inspectors {
         if !self.has_caught_up {
             self.catch_up(monitor, place, &pods)?;
         }
+        self.measures_start = monitor.lifecycle.is_some();
+        if monitor.lifecycle.is_some() {
+            self.follow_stops(&place.api, &pods, container);
+        }
         self.note_ends(&pods, container);
         self.settle_signals(&pods, container);
         let serving: Vec<&DynamicObject> = all_pods.iter().map(|pod| &**pod).filter(|pod| is_serving(pod)).collect();
@@ -204,7 +215,9 @@ impl Inspectors {
     /// Returns whether a change of a pod should not wait for the next sample.
     pub(super) fn awaits_pods(&self) -> bool {
         let now = clock::now();
-        self.is_starting || self.settings.signals.all().iter().any(|signal| signal.period().contains(&now))
+        self.is_starting
+            || self.measures_start
+            || self.settings.signals.all().iter().any(|signal| signal.period().contains(&now))
     }
 
     /// Waits until a log has a line that should not wait for the next sample.
@@ -314,6 +327,10 @@ impl Inspectors {
             searches_residues: monitor.residues.is_some(),
             profiles_cpu: monitor.profile_cpu,
             ignore,
+            lifecycle: monitor.lifecycle.as_ref().map(|search| {
+                let keep_alive = search.keep_alive.as_ref().filter(|_| !self.knows_keep_alive(target.image()));
+                lifecycle::task(target, keep_alive)
+            }),
         };
         let container = target.container(name, &image, &["inspect", "--key", name, &json!(config).to_string()]);
         match ephemeral::add(&place.api, target.pod, &container).await {
@@ -324,6 +341,15 @@ impl Inspectors {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether an inspector has left connections of an image idle. More of them could only delay the stop of a pod.
+    fn knows_keep_alive(&self, image: &str) -> bool {
+        let image = text::cut(image, text::MESSAGE);
+        self.readers
+            .iter()
+            .map(|reader| reader.received.lock())
+            .any(|it| it.inspection.image == image && it.lifecycle.keep_alive.is_some())
     }
 
     /// Returns whether a new inspector may send signals, or `None` if it must wait for the effect of another one.
@@ -381,6 +407,7 @@ impl Inspectors {
         };
         let parser = Parser {
             searches_residues: monitor.residues.is_some(),
+            load_balancer: lines::load_balancer(monitor),
             resources,
             redact: self.settings.redact.clone(),
             signals: self.settings.signals.clone(),
@@ -413,6 +440,28 @@ impl Inspectors {
         let count = serving.iter().filter(|pod| owners.contains(owner(**pod))).count();
         for reader in &self.readers {
             reader.received.lock().add_peer_count(count.try_into().unwrap_or(u32::MAX));
+        }
+    }
+
+    /// Starts to follow each inspected container whose pod was just deleted.
+    fn follow_stops(&mut self, api: &Api<Pod>, pods: &[Pod], container: Option<&str>) {
+        for reader in self.readers.iter_mut().filter(|reader| reader.termination.is_none()) {
+            let Some(target) = find_pod(pods, &reader.id).and_then(|(pod, _)| Target::find(pod, container)) else {
+                continue;
+            };
+            let mut received = reader.received.lock();
+            let stop = follow_stop(None, target.pod, &target.spec.name);
+            let Some(stop) = stop.filter(|_| received.inspection.restarts == target.restarts()) else { continue };
+            received.set_stop(Some(stop));
+            if stop.end == StopEnd::Open {
+                let watch = termination::watch(
+                    api.clone(),
+                    target.pod.clone(),
+                    target.spec.name.clone(),
+                    reader.received.clone(),
+                );
+                reader.termination = Some(fair::spawn(watch));
+            }
         }
     }
 

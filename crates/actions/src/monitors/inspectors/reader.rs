@@ -35,11 +35,14 @@ pub(super) struct Reader {
     pub(super) id: String,
     pub(super) received: Arc<Mutex<Received>>,
     task: JoinHandle<()>,
+    /// Task that follows the stop of the container, after the deletion of its pod.
+    pub(super) termination: Option<JoinHandle<()>>,
 }
 
 impl Drop for Reader {
     fn drop(&mut self) {
         self.task.abort();
+        self.termination.iter().for_each(JoinHandle::abort);
     }
 }
 
@@ -47,7 +50,7 @@ impl Log {
     pub(super) fn follow(self, inspection: Inspection) -> Reader {
         let id = inspection.id.clone();
         let received = Arc::new(Mutex::new(Received::new(inspection)));
-        Reader { id, task: fair::spawn(self.run(received.clone())), received }
+        Reader { id, task: fair::spawn(self.run(received.clone())), received, termination: None }
     }
 
     async fn run(self, received: Arc<Mutex<Received>>) {

@@ -12,7 +12,7 @@ use super::{
 use crate::ephemeral::target::Process;
 use crate::sockets;
 use soak_api::{
-    checkpoint::{GapCause, Resource},
+    checkpoint::{GapCause, Resource, Site},
     text,
 };
 
@@ -78,7 +78,7 @@ pub(super) fn add_snapshots(trackers: &mut Trackers, millis: i64, processes: &[P
     for process in processes {
         let name = without_numbers(&process.name);
         if process.is_zombie {
-            names.add(&format!("{name} (zombie)"), false, 1.0);
+            names.add(&format!("{name}{}", Site::ZOMBIE), false, 1.0);
         } else {
             names.add(&name, false, 1.0);
             memory.add(&process.name, false, share * process.memory_bytes as f64);

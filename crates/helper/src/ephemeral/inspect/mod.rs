@@ -10,6 +10,7 @@ mod descriptors;
 mod gauges;
 mod http;
 mod kernel;
+mod lifecycle;
 mod packets;
 mod protocol;
 mod runtimes;
@@ -39,7 +40,9 @@ use soak_api::{
 };
 use tracker::{Snapshot, Tracker};
 
-pub use protocol::{Collections, Config, Line, MAX_LINE_BYTES, MAX_SERIES_INTERVAL, SignalState};
+pub use protocol::{
+    Collections, Config, Endpoint, LifecycleTask, Line, Liveness, MAX_LINE_BYTES, MAX_SERIES_INTERVAL, SignalState,
+};
 
 /// Arguments of an inspector.
 #[derive(Clone, Debug, Args)]
@@ -84,6 +87,7 @@ struct Inspector {
     trackers: Trackers,
     meter: cpu::Meter,
     program: Option<Program>,
+    lifecycle: Option<lifecycle::Watch>,
     /// Whether the program is too young for a signal, and may still be a start script.
     is_starting: bool,
 }
@@ -115,6 +119,7 @@ impl Inspector {
         let trackers = Trackers { all: BTreeMap::new(), width };
         Self {
             schedule: Schedule::new(config.interval, config.searches_residues),
+            lifecycle: config.lifecycle.as_ref().map(|task| lifecycle::Watch::start(task, &config.container)),
             config,
             trackers,
             meter: cpu::Meter::default(),
@@ -154,7 +159,11 @@ impl Inspector {
             if has_collected && !self.config.searches_residues || self.schedule.is_print_due(age) {
                 self.print_series();
             }
-            if self.schedule.is_print_due(age) {
+            let is_due = self.schedule.is_print_due(age);
+            if let Some(news) = self.lifecycle.as_mut().and_then(|watch| watch.take_news(&processes, is_due)) {
+                print(Line::Lifecycle(news.into()));
+            }
+            if is_due {
                 self.schedule.record_print(age);
             }
             let has_profiled = self.profile(age).await;

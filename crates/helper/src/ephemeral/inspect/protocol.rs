@@ -1,12 +1,13 @@
 //! Arguments of an inspector, and the lines that it prints.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
     checkpoint::{CpuProfile, CpuSample, Reading, Resource, ResourceSeries, Runtime, Waits},
+    findings::Lifecycle,
     spec::monitor::Gauges,
 };
 
@@ -39,6 +40,42 @@ pub struct Config {
     /// Whether to take CPU profiles, if collections are allowed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub profiles_cpu: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lifecycle: Option<LifecycleTask>,
+}
+
+/// Measurements of how the container starts and idles.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LifecycleTask {
+    /// Liveness probe, unless a startup probe protects the start.
+    pub liveness: Option<Liveness>,
+    /// Request after which connections stay idle.
+    pub keep_alive: Option<Endpoint>,
+    /// Paths of the volumes of the type `emptyDir`, with their limits in bytes.
+    pub volumes: BTreeMap<String, Option<f64>>,
+    /// Limit for all other files that the container writes, in bytes.
+    pub storage_limit: Option<f64>,
+}
+
+/// Liveness probe that the inspector repeats.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Liveness {
+    pub endpoint: Endpoint,
+    pub timeout: Duration,
+    /// Lowest age at which the kubelet can kill the container for this probe.
+    pub allowed: Duration,
+}
+
+/// Port of the pod, with a request for it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Endpoint {
+    pub address: SocketAddr,
+    /// Path of a GET request. Without it, a connection is enough.
+    pub path: Option<String>,
+    pub headers: Vec<(String, String)>,
+    pub has_tls: bool,
 }
 
 /// Whether an inspector may send signals and force garbage collections.
@@ -80,6 +117,8 @@ pub enum Line {
     Readings(Vec<Reading>),
     /// Largest groups of sockets and stacks. It replaces all earlier ones.
     Waits(Waits),
+    /// All measurements of the start, of idle connections and of files. It replaces all earlier ones.
+    Lifecycle(Box<Lifecycle>),
     /// Forced garbage collection.
     Collection { at: DateTime<Utc>, milliseconds: u32 },
     /// CPU time of the functions of the program.
@@ -126,7 +165,7 @@ impl Line {
             }
             Self::CpuProfile { profile, .. } => profile.functions.pop().is_some(),
             Self::Waits(waits) => waits.stacks.pop().is_some(),
-            Self::Sample { .. } | Self::Collection { .. } | Self::Signal { .. } => false,
+            Self::Sample { .. } | Self::Lifecycle(_) | Self::Collection { .. } | Self::Signal { .. } => false,
         }
     }
 }

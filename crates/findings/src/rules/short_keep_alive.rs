@@ -1,0 +1,50 @@
+//! Warning: the server closes idle connections before a load balancer does, which can send a request at that moment.
+
+use super::Claim;
+use crate::{Run, words::whole_seconds};
+use soak_api::{
+    checkpoint::Runtime,
+    findings::{KeepAlive, Lifecycle},
+};
+
+/// Starts of the names of servers, with their settings.
+const SETTINGS: [(&str, &str); 11] = [
+    ("apache-coyote", "keepAliveTimeout of Tomcat's connector"),
+    ("apache", "KeepAliveTimeout 75"),
+    ("gunicorn", "--keep-alive 75"),
+    ("httpd", "KeepAliveTimeout 75"),
+    ("hypercorn", "--keep-alive 75"),
+    ("jetty", "idleTimeout of Jetty's connector"),
+    ("kestrel", "KeepAliveTimeout in the limits of Kestrel"),
+    ("nginx", "keepalive_timeout 75s"),
+    ("puma", "persistent_timeout 75"),
+    ("ruby", "persistent_timeout 75 for Puma"),
+    ("uvicorn", "--timeout-keep-alive 75"),
+];
+
+pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
+    let KeepAlive { closed_after_seconds, server, load_balancer } = lifecycle.keep_alive.as_ref()?;
+    let time = whole_seconds((*closed_after_seconds)?);
+    let server = server.to_ascii_lowercase();
+    let of_server = SETTINGS.iter().find(|(name, _)| server.starts_with(name)).map(|(_, setting)| *setting);
+    // Without a name, the port belongs to another container.
+    let setting = of_server.or_else(|| of_runtime(lifecycle.runtime).filter(|_| !server.is_empty()));
+    let example = setting.map(|setting| format!(", as with {setting}")).unwrap_or_default();
+    Some(Claim {
+        subject: "http".into(),
+        message: format!(
+            "the server closes idle connections after {time}; if the load balancer of {load_balancer} keeps them for longer, as most do for 60 s, occasional requests get status 502"
+        ),
+        fix: format!("keep idle connections open for longer than the load balancer{example}"),
+    })
+}
+
+const fn of_runtime(runtime: Runtime) -> Option<&'static str> {
+    match runtime {
+        Runtime::Node => Some("server.keepAliveTimeout = 75_000"),
+        Runtime::Go => Some("IdleTimeout of http.Server, which defaults to ReadTimeout"),
+        Runtime::Jvm => Some("server.tomcat.keep-alive-timeout=75s in Spring Boot"),
+        Runtime::Bun => Some("idleTimeout of Bun.serve"),
+        Runtime::DotNet | Runtime::Deno | Runtime::Other => None,
+    }
+}
