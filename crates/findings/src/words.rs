@@ -98,15 +98,25 @@ pub fn peers(fault: &Fault) -> String {
 
 /// Returns an ID such as `no-recovery/stall`. `subject` must be the same in the next run.
 pub fn id(kind: FindingKind, subject: &str) -> String {
-    let mut id = String::new();
-    for letter in kind.as_str().chars() {
-        if letter.is_ascii_uppercase() && !id.is_empty() {
-            id.push('-');
-        }
-        id.push(letter.to_ascii_lowercase());
-    }
     let words: Vec<&str> = subject.split_whitespace().collect();
-    text::cut(&format!("{id}/{}", words.join("-")), MAX_ID)
+    text::cut(&format!("{}/{}", name_kind(kind), words.join("-")), MAX_ID)
+}
+
+/// Returns the first part of the IDs of a kind, such as `no-recovery`.
+pub fn name_kind(kind: FindingKind) -> String {
+    let mut name = String::new();
+    for letter in kind.as_str().chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('-');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
+}
+
+/// Returns the command that prints the section of the manual about an error or a warning.
+pub fn explain_command(kind: FindingKind) -> Option<String> {
+    (!kind.is_gap() && kind != FindingKind::Other).then(|| format!("kubectl soak explain {}", name_kind(kind)))
 }
 
 /// Returns the part of an ID that names a step, an alert, a check or a load.

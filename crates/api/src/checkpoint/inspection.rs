@@ -375,6 +375,8 @@ pub struct LeakEvidence {
     pub clean_hours: Option<f64>,
     /// Slowest growth of the heap, or else of the memory, that would have been a leak. Only set if nothing leaks.
     pub smallest_leak: Option<SmallestLeak>,
+    /// Steady growth before the first adaptive fault of the network that was too small for a leak. Only set if nothing leaks.
+    pub slow_leak: Option<SlowLeak>,
     /// Clauses about resources and pods that a successful check hasn't judged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<String>,
@@ -439,4 +441,16 @@ pub struct SmallestLeak {
     pub resource: Resource,
     /// Growth in bytes per hour.
     pub per_hour: f64,
+}
+
+/// Site at which the heap has grown steadily, by at least half of the smallest leak.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SlowLeak {
+    /// Function or class that holds the growing part.
+    pub site: String,
+    /// Growth in bytes per hour.
+    pub per_hour: f64,
+    /// Time without faults of the network in which that growth would be a leak.
+    pub hours_to_decide: f64,
 }

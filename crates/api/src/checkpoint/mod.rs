@@ -49,8 +49,8 @@ pub use cluster::{ClusterObservation, ClusterStatus, MutexStatus, is_same_cluste
 pub use cpu::{CpuCost, CpuProfile, CpuSample, FunctionTime, IdleCpu, IdleState, PhaseCpu, Starvation};
 pub use encoding::{CheckpointError, LATEST_VERSION};
 pub use inspection::{
-    Frame, Gap, GapCause, Inspection, LeakEvidence, NextStep, Resource, ResourceSeries, Runtime, Site, SmallestLeak,
-    Track, Unmeasured,
+    Frame, Gap, GapCause, Inspection, LeakEvidence, NextStep, Resource, ResourceSeries, Runtime, Site, SlowLeak,
+    SmallestLeak, Track, Unmeasured,
 };
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,

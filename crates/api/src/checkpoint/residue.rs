@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Inspection, Resource, Waits};
+use super::{Inspection, Resource, SlowLeak, Waits};
 
 /// Effect of the faults of a run on the pods of a `podLeaks` monitor.
 #[serde_with::skip_serializing_none]
@@ -21,6 +21,8 @@ pub struct Residues {
     pub judged: BTreeSet<String>,
     /// Container that already leaked when the first fault started, or the first adaptive one that breaks connections, as it was then.
     pub early_leak: Option<Inspection>,
+    /// Growth that was too small for a leak when that fault started.
+    pub slow_leak: Option<SlowLeak>,
     /// Longest time for which a container was inspected before the first adaptive fault that breaks connections. Unset until that starts.
     pub unbroken_hours: Option<f64>,
     /// Time until which the verdict waits for the pods to release what the faults have left.

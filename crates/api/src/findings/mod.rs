@@ -39,6 +39,7 @@ pub const MAX_STATUS_FINDINGS: usize = 12;
     Deserialize,
     JsonSchema,
     strum::IntoStaticStr,
+    strum::VariantArray,
 )]
 pub enum FindingKind {
     /// A load has not recovered from a fault.
@@ -71,6 +72,8 @@ pub enum FindingKind {
     OversizedHeap,
     /// Warning: the requests leave files behind.
     GrowingFiles,
+    /// Warning: the heap grows steadily at one site, but too slowly for the run to decide.
+    SlowLeak,
     /// A line of a log has matched a pattern.
     LogMatch,
     /// Too many requests have failed.
@@ -102,6 +105,9 @@ pub enum FindingKind {
 }
 
 impl FindingKind {
+    /// All kinds.
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
+
     /// Returns whether the run couldn't test something. All other kinds say that the system is wrong.
     pub const fn is_gap(self) -> bool {
         self.prevents_success() || matches!(self, Self::Unproven | Self::NotTested)

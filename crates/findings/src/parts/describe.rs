@@ -134,7 +134,7 @@ impl<'a> Table<'a> {
                 ));
             }
             FindingKind::NoRecovery => "didn't recover",
-            FindingKind::Leak => "a resource keeps growing",
+            FindingKind::Leak | FindingKind::SlowLeak => "a resource keeps growing",
             FindingKind::Spin => "stays busy without requests",
             FindingKind::Crash => "a pod crashed",
             FindingKind::OutOfMemory => "a pod ran out of memory",

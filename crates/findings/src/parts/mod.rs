@@ -126,7 +126,7 @@ pub(crate) fn name_of_phase(phase: &str) -> &'static str {
 /// Returns the part from which a finding or a gap comes, if that is known.
 pub(crate) fn origin(finding: &Finding) -> Option<&str> {
     match (finding.kind, &finding.source, finding.during.as_deref()) {
-        (FindingKind::Leak, ..) => Some(LEAKS),
+        (FindingKind::Leak | FindingKind::SlowLeak, ..) => Some(LEAKS),
         (FindingKind::Spin, ..) => Some(IDLE),
         (FindingKind::SlowStart | FindingKind::IgnoredSigterm, ..) => Some(RESTART),
         (FindingKind::ChangedResponse | FindingKind::Regression, ..) => Some(COMPARISON),

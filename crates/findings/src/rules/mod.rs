@@ -12,6 +12,7 @@ mod lifecycle_tests;
 mod oversized_heap;
 mod readiness;
 mod short_keep_alive;
+mod slow_leak;
 mod slow_start;
 #[cfg(test)]
 mod tests;
@@ -50,6 +51,7 @@ struct Rule {
 enum Check {
     Fault(fn(&Run<'_>, &FaultResult) -> Option<Claim>),
     Pods(fn(&Run<'_>, &Lifecycle) -> Option<Claim>),
+    Run(fn(&Run<'_>) -> Option<Claim>),
 }
 
 /// Mistake that has ended a container. It takes the place of the warning about it.
@@ -58,7 +60,7 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 8] = [
+static RULES: [Rule; 9] = [
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
@@ -67,11 +69,12 @@ static RULES: [Rule; 8] = [
     Rule { kind: FindingKind::ShortKeepAlive, level: Level::Warning, check: Check::Pods(short_keep_alive::check) },
     Rule { kind: FindingKind::OversizedHeap, level: Level::Warning, check: Check::Pods(oversized_heap::check) },
     Rule { kind: FindingKind::GrowingFiles, level: Level::Warning, check: Check::Pods(growing_files::check) },
+    Rule { kind: FindingKind::SlowLeak, level: Level::Warning, check: Check::Run(slow_leak::check) },
 ];
 
 /// Returns whether an ID, or its part before the slash, is one that a rule gives.
 pub fn is_of_rule(id: &str) -> bool {
-    RULES.iter().any(|rule| words::id(rule.kind, "").trim_end_matches('/') == kind_of(id))
+    RULES.iter().any(|rule| words::name_kind(rule.kind) == kind_of(id))
 }
 
 fn kind_of(id: &str) -> &str {
@@ -114,6 +117,7 @@ fn find_claims<'a>(run: &'a Run<'_>, check: Check) -> Vec<(Claim, Option<&'a Fau
     match check {
         Check::Fault(check) => run.incidents.faults.iter().filter_map(|it| Some((check(run, it)?, Some(it)))).collect(),
         Check::Pods(check) => run.incidents.lifecycle.iter().filter_map(|it| Some((check(run, it)?, None))).collect(),
+        Check::Run(check) => Vec::from_iter(check(run).map(|claim| (claim, None))),
     }
 }
 

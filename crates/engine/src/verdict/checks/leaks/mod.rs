@@ -9,6 +9,7 @@ mod describe;
 mod judge;
 mod per_request;
 pub(crate) mod residues;
+mod slow;
 #[cfg(test)]
 mod tests;
 
@@ -151,10 +152,10 @@ fn keep_findings(monitor: &MonitorPlan, stored: &mut MonitorStatus, observation:
     let Some(measured) = Measured::new(monitor, stored, Some(observation)) else { return };
     let findings = measured.findings();
     let leaking = findings.first().filter(|worst| measured.is_steady_leak(worst)).map(|it| it.inspection.clone());
-    let longest = measured.longest_hours();
+    let (longest, slow_leak) = (measured.longest_hours(), slow::find(&findings));
     let residues = stored.residues.get_or_insert_default();
     residues.early_leak = leaking.or(residues.early_leak.take());
-    residues.unbroken_hours = Some(longest);
+    (residues.unbroken_hours, residues.slow_leak) = (Some(longest), slow_leak);
     residues::settle_proven(residues, fields);
 }
 
@@ -305,7 +306,9 @@ fn conclude_clean(
     };
     let (clean_hours, smallest_leak) = (Some(longest), measured.smallest_leak(findings));
     let next_step = (outcome == Outcome::Inconclusive).then_some(NextStep::RepeatFaults);
-    let leak = LeakEvidence { clean_hours, smallest_leak, gaps, unmeasured, next_step, ..LeakEvidence::default() };
+    let slow_leak = measured.residues.slow_leak.clone();
+    let leak =
+        LeakEvidence { clean_hours, smallest_leak, slow_leak, gaps, unmeasured, next_step, ..LeakEvidence::default() };
     evidence.leak = Some(Box::new(leak));
     (outcome, message, evidence)
 }

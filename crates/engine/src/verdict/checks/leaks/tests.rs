@@ -271,3 +271,26 @@ fn few_collections_of_warm_up_or_slow_growth_prove_no_leak() {
         expect(&pod, Outcome::Inconclusive, "no pod has enough samples of its heap");
     }
 }
+
+/// Returns the slow leak of a heap of 20 MiB after four minutes, in which one site has some MiB and the others lose some.
+fn find_slow_leak(own: fn(f64) -> f64, others: fn(f64) -> f64) -> Option<soak_api::checkpoint::SlowLeak> {
+    let sites = vec![site("main.trace", false, track(4, |at| own(at) * MIB))];
+    let heap = ResourceSeries { sites, ..series(Resource::Heap, track(4, |at| (20.0 + own(at) - others(at)) * MIB)) };
+    let pod = inspection("a", Runtime::Go, vec![heap]);
+    slow::find(&judge::judge(&[&pod], &PodLeaksMonitor::default(), &NO_RESIDUES))
+}
+
+#[test]
+fn steady_growth_of_half_the_smallest_leak_is_slow_leak() {
+    let found = find_slow_leak(|minutes| minutes, |_| 0.0).unwrap();
+    assert_eq!((found.site.as_str(), (found.per_hour / MIB).round()), ("main.trace", 60.0));
+    assert_eq!((60.0 * found.hours_to_decide).round(), 10.0);
+}
+
+#[test]
+fn smaller_growth_warm_up_step_and_full_cache_are_no_slow_leak() {
+    assert_eq!(find_slow_leak(|minutes| minutes / 2.0, |_| 0.0), None);
+    assert_eq!(find_slow_leak(|minutes| 3.0 * minutes.min(2.0), |_| 0.0), None);
+    assert_eq!(find_slow_leak(|minutes| if minutes < 3.0 { 0.0 } else { 3.0 }, |_| 0.0), None);
+    assert_eq!(find_slow_leak(|minutes| minutes, |minutes| minutes), None);
+}
