@@ -20,7 +20,7 @@ const WARNING: &str = "warning ";
 struct Case {
     name: String,
     expected: Verdict,
-    live: Verdict,
+    live: Option<Verdict>,
     result: Result<RunState>,
 }
 
@@ -32,7 +32,8 @@ impl Case {
             Ok(status) => format!("{} ({})", describe(&Verdict::of(status)), status.message),
             Err(error) => format!("no verdict, because {error:#}"),
         };
-        Some(format!("{name}: {found}\n  expected: {}\n  live: {}", describe(expected), describe(live)))
+        let live = live.as_ref().map(|live| format!("\n  live: {}", describe(live))).unwrap_or_default();
+        Some(format!("{name}: {found}\n  expected: {}{live}", describe(expected)))
     }
 }
 
@@ -111,7 +112,10 @@ mod tests {
         assert_eq!(cases.iter().filter_map(Case::describe_difference).collect::<Vec<_>>(), [""; 0]);
         // A later rule can correct a live verdict, but some must remain that show that the replay is true to the operator.
         for phase in [RunPhase::Succeeded, RunPhase::Failed] {
-            assert!(cases.iter().any(|case| case.live == case.expected && case.live.phase == phase), "{phase:?}");
+            assert!(
+                cases.iter().any(|case| case.live.as_ref() == Some(&case.expected) && case.expected.phase == phase),
+                "{phase:?}"
+            );
         }
     }
 

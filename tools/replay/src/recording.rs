@@ -38,8 +38,8 @@ pub struct Recording {
     pub restarts: BTreeMap<String, Vec<Restart>>,
     /// Names of the pods that weren't ready, from each time on.
     pub unready_pods: Vec<(DateTime<Utc>, Vec<String>)>,
-    /// Verdict of the operator.
-    pub live: Verdict,
+    /// Verdict of the operator, if it was recorded.
+    pub live: Option<Verdict>,
 }
 
 /// One execution of a step.

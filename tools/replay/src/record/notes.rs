@@ -236,7 +236,7 @@ impl Notes {
             alerts: self.alerts,
             restarts: self.restarts,
             unready_pods: self.unready_pods,
-            live: Verdict::of(&status),
+            live: Some(Verdict::of(&status)),
         })
     }
 }

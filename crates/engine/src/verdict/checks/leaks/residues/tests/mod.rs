@@ -1,6 +1,5 @@
-//! Judgments of recorded and simulated soaks with the seven faults of `init`.
+//! Judgments of simulated runs whose seven faults alternate, as those of a handwritten run do.
 
-mod recordings;
 mod simulation;
 
 use std::sync::Arc;

@@ -318,7 +318,7 @@ fn pools_late_releases_and_steps_of_memory_succeed() {
         expect(&program.soak(1).judge(&world), Outcome::Succeeded, &["7 faults leave nothing behind"]);
     }
     let memory = Program::new(4).keeps(&Resource::Memory, STALL, |_| 6.0 * MIB);
-    expect(&memory.soak(1).judge(&world), Outcome::Succeeded, &["leaves 6 MiB of memory", "not judged"]);
+    expect(&memory.soak(1).judge(&world), Outcome::Succeeded, &["leaves 6 MiB of memory", "isn't counted"]);
 }
 
 #[test]
