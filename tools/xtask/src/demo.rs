@@ -8,7 +8,11 @@ use std::{
 use anyhow::{Context, Result, bail};
 
 use crate::{
-    background::Background, cluster, examples::etcd_restart, existing_cluster::ExistingCluster, tools, workspace,
+    background::Background,
+    cluster,
+    examples::{etcd_restart, others},
+    existing_cluster::ExistingCluster,
+    tools, workspace,
 };
 
 /// Name of the cluster, which continues to run after the demo.
@@ -46,10 +50,11 @@ pub fn run(options: Options) -> Result<()> {
             "1. Starting a Kubernetes cluster on this machine. The first start installs it, and builds the operator."
         );
         tools::prefer_packaged_node();
-        // The build uses the processors while the cluster waits for downloads. It is stopped if the cluster fails.
+        // The build uses the CPUs while the cluster waits for downloads. It is stopped if the cluster fails.
         let build = Background::start(&mut workspace::build_with_progress("soak-operator"))?;
         let cluster = cluster::up(&cluster::Options::named(CLUSTER))?;
         build.wait().context("failed to build the operator")?;
+        others::remove(&cluster, etcd_restart::NAME)?;
         eprintln!("{RUN}");
         let results = etcd_restart::run(&cluster, &log)?;
         (results, cluster.kubeconfig, format!("cargo xtask cluster down --name {CLUSTER}"))
@@ -70,8 +75,8 @@ pub fn run(options: Options) -> Result<()> {
     }
     eprintln!("The operator's log is {}. To remove the demo:", log.display());
     eprintln!("  {removal}");
-    eprintln!("To find a bug of a real library with `kubectl soak test`, continue with docs/tutorial.md.");
     eprintln!("Report: {}", report.display());
+    eprintln!("Next, find a bug of a real library with `kubectl soak test`: follow docs/tutorial.md from its step 2.");
     println!("{results}");
     Ok(())
 }

@@ -45,7 +45,8 @@ enum Command {
     Example {
         /// Name of the example, which is a directory below examples/.
         name: String,
-        /// Name of the cluster. The command starts the cluster if it does not run. hub-switchover and nights use their own clusters.
+        /// Name of the cluster. The command starts the cluster if it does not run, and removes the workloads of other examples.
+        /// hub-switchover and nights use their own clusters.
         #[arg(long, default_value = "demo")]
         cluster: String,
         /// Scenario to run. Defaults to all scenarios, except for hub-switchover, which accepts `all`.
@@ -206,17 +207,17 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
             Ok(())
         }
         Command::Example { name, cluster, scenario, hours, .. } if name == examples::ci_soak::NAME => {
-            examples::ci_soak::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), hours)
+            examples::ci_soak::run(&prepare_cluster(&cluster, &name)?, scenario.as_deref(), hours)
         }
         Command::Example { name, cluster, scenario, fast, .. } if name == examples::web_service::NAME => {
-            examples::web_service::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref(), fast)
+            examples::web_service::run(&prepare_cluster(&cluster, &name)?, scenario.as_deref(), fast)
         }
         Command::Example { name, cluster, scenario, .. } if name == examples::raft::NAME => {
-            examples::raft::run(&cluster::up(&cluster::Options::named(&cluster))?, scenario.as_deref())
+            examples::raft::run(&prepare_cluster(&cluster, &name)?, scenario.as_deref())
         }
         Command::Example { name, cluster, scenario, .. } if name == examples::search::NAME => {
             ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
-            examples::search::run(&cluster::up(&cluster::Options::named(&cluster))?)
+            examples::search::run(&prepare_cluster(&cluster, &name)?)
         }
         Command::Example { name, scenario, .. } if name == examples::nights::NAME => {
             ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
@@ -227,7 +228,7 @@ fn run(Arguments { command, kubernetes }: Arguments) -> Result<()> {
             ensure!(name == examples::etcd_restart::NAME, "example {name} does not exist; must be one of {names}");
             ensure!(scenario.is_none(), "--scenario: this example has no scenarios");
             let log = workspace::target().join("examples").join(format!("{name}.log"));
-            println!("{}", examples::etcd_restart::run(&cluster::up(&cluster::Options::named(&cluster))?, &log)?);
+            println!("{}", examples::etcd_restart::run(&prepare_cluster(&cluster, &name)?, &log)?);
             Ok(())
         }
         Command::Soak(options) => examples::soak::run(&options),
@@ -274,6 +275,13 @@ fn run_cluster(command: ClusterCommand) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Starts a cluster unless it runs, and makes room in it for an example.
+fn prepare_cluster(name: &str, example: &str) -> Result<cluster::Running> {
+    let cluster = cluster::up(&cluster::Options::named(name))?;
+    examples::others::remove(&cluster, example)?;
+    Ok(cluster)
 }
 
 #[cfg(test)]

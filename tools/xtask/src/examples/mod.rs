@@ -11,6 +11,7 @@ pub(crate) mod hub_switchover;
 pub(crate) mod leaks;
 pub(crate) mod manifests;
 pub(crate) mod nights;
+pub(crate) mod others;
 mod pace;
 pub(crate) mod raft;
 pub(crate) mod real_faults;

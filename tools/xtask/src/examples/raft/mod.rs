@@ -21,7 +21,7 @@ use crate::{
 /// Name of the example and its directory.
 pub const NAME: &str = "raft-resilience";
 /// Namespace of both clusters and all runs.
-const NAMESPACE: &str = "raft-soak";
+pub(super) const NAMESPACE: &str = "raft-soak";
 /// Name of the node helpers' namespace and service account.
 const HELPERS: &str = "raft-soak-helpers";
 const DIRECTORY: &str = "examples/raft-resilience";
