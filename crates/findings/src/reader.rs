@@ -6,7 +6,7 @@ use soak_api::{findings::Fault, records::SummaryRecord, spec::test::name_fields,
 /// Number of the faults that `all` stands for, without the outage.
 const OTHER_FAULTS: usize = 9;
 /// Words that the engine and the inspector write for a run, and those that the user of a test knows.
-const WORDS: [(&str, &str); 13] = [
+const WORDS: [(&str, &str); 12] = [
     ("repeat the run", "repeat the test"),
     ("monitor ", "the watch of the "),
     ("could not be evaluated", "had no data"),
@@ -19,7 +19,6 @@ const WORDS: [(&str, &str); 13] = [
     ("other phases", "other periods"),
     ("that phase", "that period"),
     ("in a phase", "in a period"),
-    ("calm time", "time without faults"),
 ];
 
 /// Author of a run.

@@ -7,6 +7,8 @@ use crate::{cluster::ClusterError, input::manifest::ManifestError, report::Repor
 /// Failure of a command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {
+    #[error("finding {id} does not exist; must be one of {kinds}")]
+    UnknownFinding { id: String, kinds: String },
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     #[error(transparent)]

@@ -68,6 +68,11 @@ pub(super) enum Command {
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<DataFormat>,
     },
+    /// Explain a kind of finding: what the test has measured, why it matters, how to fix it, and when it can be wrong.
+    Explain {
+        /// Kind or ID of the finding, such as `leak` or `no-recovery/stall`.
+        finding: String,
+    },
     /// Replace the deprecated names of an earlier release in files. Comments and formatting stay.
     Migrate(super::migrate::MigrateOptions),
     /// Print the service account, the smallest roles and the bindings that runs, templates, schedules, searches and injections need.

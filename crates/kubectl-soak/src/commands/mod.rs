@@ -12,6 +12,7 @@ mod control;
 mod delays;
 mod doctor;
 mod events;
+mod explain;
 mod get;
 #[cfg(test)]
 mod input_tests;
@@ -86,6 +87,7 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
             let namespace = arguments.cluster.namespace.unwrap_or_else(|| Target::default().namespace);
             validate_files(&files, permissions.then(|| Target { namespace, ..Target::default() }), output)
         }
+        Command::Explain { finding } => print(&explain::explain(&finding)?).map(|()| ExitCode::SUCCESS),
         Command::Migrate(options) => migrate::migrate(options),
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
         Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),

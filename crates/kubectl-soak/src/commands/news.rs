@@ -93,7 +93,9 @@ fn judge(status: &RunState, step: &StepStatus, is_repeated: bool) -> (&'static s
         (_, _, Some(restart)) => ("restart", format!("{peers}{result}, but pod {} has restarted", restart.pod)),
         (_, Some(shortfall), None) => ("skipped", shortfall.clone()),
         // A residue is proven only after a calm time.
-        (_, None, None) if is_repeated => ("ended", format!("{peers}{result}; the calm time shows what remains")),
+        (_, None, None) if is_repeated => {
+            ("ended", format!("{peers}{result}; the wait without faults shows what remains"))
+        }
         (_, None, None) => ("ok", format!("{peers}{result}")),
     }
 }

@@ -3,7 +3,7 @@
 use anstyle::{AnsiColor, Style};
 
 use soak_api::{findings::Finding, text::printable};
-use soak_findings::words::sentence;
+use soak_findings::words::{explain_command, sentence};
 
 pub(crate) const GOOD: Style = AnsiColor::Green.on_default();
 pub(crate) const BAD: Style = AnsiColor::Red.on_default().bold();
@@ -41,6 +41,7 @@ fn block(finding: &Finding, (word, style): (&str, Style)) -> Vec<String> {
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     let labeled = details.iter().map(|detail| ("  Note:  ", sentence(detail)));
     let labeled = labeled.chain([("  Fix:   ", sentence(fix))]).chain(skip.iter().map(|it| ("  Allow: ", it.clone())));
+    let labeled = labeled.chain(explain_command(finding.kind).map(|command| ("  More:  ", command)));
     lines.extend(labeled.flat_map(|(label, text)| wrap(label, "         ", &text)));
     lines
 }

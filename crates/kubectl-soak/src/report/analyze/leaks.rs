@@ -33,7 +33,7 @@ pub(crate) fn find_profile<'a>(
 /// Describes what a fault has left, or returns `None` if no check has judged that. `step` has the form `PHASE/STEP`.
 pub(crate) fn describe_left(report: &Report, step: &str) -> Option<String> {
     if let Some(residue) = report.checks.iter().flat_map(residues).find(|residue| residue.step == step) {
-        let note = if residue.is_proven { "" } else { " (not judged)" };
+        let note = if residue.is_proven { "" } else { " (not counted)" };
         return Some(format!("{} each time{note}", residue.describe_amount()));
     }
     let mut judged = report.checks.iter().flat_map(|check| &check.evidence.leak).flat_map(|leak| &leak.judged_faults);

@@ -117,7 +117,7 @@ fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
     }
     let parts = [
         (ChangeVerdict::Same, "changed by less than 5 %"),
-        (ChangeVerdict::Unclear, "could not be judged"),
+        (ChangeVerdict::Unclear, "couldn't be decided"),
         (ChangeVerdict::InsufficientData, "had too few values"),
     ];
     let parts = parts.into_iter().filter_map(|(verdict, what)| {

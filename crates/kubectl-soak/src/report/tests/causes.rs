@@ -177,10 +177,7 @@ fn starved_container_is_named_only_at_time_of_failure() {
         records.cycles[0].monitors = vec![soak_api::records::MonitorRecord { starvations, ..Default::default() }];
         let report = create_report(&records, None);
         assert_eq!(
-            report.findings[0]
-                .details
-                .concat()
-                .contains("80 % of its busy time, because its node had no free processor"),
+            report.findings[0].details.concat().contains("80 % of its busy time, because its node had no idle CPU"),
             is_named,
         );
         assert_eq!(report.verdict.phase, RunPhase::Failed);

@@ -58,6 +58,7 @@ pub(super) fn words(finding: &Finding) -> Value {
     let Finding { id, kind, message, details, fix, skip, first_at, .. } = finding;
     context! {
         id, skip,
+        explain => soak_findings::words::explain_command(*kind),
         prevents_success => kind.prevents_success(),
         sentence => sentence(message),
         details => details.iter().map(|detail| sentence(detail)).collect::<Vec<_>>(),
