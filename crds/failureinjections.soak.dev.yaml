@@ -60,7 +60,7 @@ spec:
                   description: Fault that can be selected at random.
                   properties:
                     clients:
-                      description: Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+                      description: Fault that sends pods clients that abort, connect and close, come in a burst, or request unknown paths.
                       nullable: true
                       properties:
                         behavior:
@@ -103,7 +103,7 @@ spec:
                           nullable: true
                           type: integer
                         rate:
-                          description: Number of clients per second, from 1 to 500. The dose can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
+                          description: Number of clients per second, from 1 to 500. Together, they can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
                           maximum: 500.0
                           minimum: 1.0
                           nullable: true
@@ -220,7 +220,7 @@ spec:
                           - EphemeralContainer
                           type: string
                         outgoing:
-                          description: Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
+                          description: Whether the peers are those of all TCP connections that the pod opens. Excludes loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
                           type: boolean
                         peerCount:
                           description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Not for the mode `NetworkPolicy`.
@@ -588,7 +588,7 @@ spec:
                           nullable: true
                           type: string
                         owner:
-                          description: Workload that the objects must also belong to, so that the fault spares other pods with the same labels. Defaults to any.
+                          description: Workload that the objects must also belong to, so that the fault doesn't affect other pods with the same labels. Defaults to any.
                           nullable: true
                           properties:
                             kind:
@@ -993,7 +993,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               clients:
-                description: Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+                description: Fault that sends pods clients that abort, connect and close, come in a burst, or request unknown paths.
                 nullable: true
                 properties:
                   behavior:
@@ -1036,7 +1036,7 @@ spec:
                     nullable: true
                     type: integer
                   rate:
-                    description: Number of clients per second, from 1 to 500. The dose can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
+                    description: Number of clients per second, from 1 to 500. Together, they can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst ignores it.
                     maximum: 500.0
                     minimum: 1.0
                     nullable: true
@@ -1481,7 +1481,7 @@ spec:
                     - EphemeralContainer
                     type: string
                   outgoing:
-                    description: Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
+                    description: Whether the peers are those of all TCP connections that the pod opens. Excludes loopback, DNS, the Kubernetes API, the pods of the same workload, and the connections that the pod accepts. Must not be set together with other peers.
                     type: boolean
                   peerCount:
                     description: Number of pods that `peerSelector` selects at random, from 1 to 1,000. Defaults to all matching pods. Not for the mode `NetworkPolicy`.
@@ -2990,7 +2990,7 @@ spec:
                     nullable: true
                     type: string
                   owner:
-                    description: Workload that the objects must also belong to, so that the fault spares other pods with the same labels. Defaults to any.
+                    description: Workload that the objects must also belong to, so that the fault doesn't affect other pods with the same labels. Defaults to any.
                     nullable: true
                     properties:
                       kind:

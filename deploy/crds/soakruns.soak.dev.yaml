@@ -4436,11 +4436,40 @@ spec:
                           maxItems: 16
                           type: array
                         image:
-                          description: Image whose containers are judged, such as that of a new release. Others are only measured. Defaults to all images.
+                          description: Image whose containers are checked, such as that of a new release. Others are only measured. Defaults to all images.
                           maxLength: 1024
                           minLength: 1
                           nullable: true
                           type: string
+                        lifecycle:
+                          description: 'Warnings about how the container starts, stops and idles: a start that its liveness probe barely allows, an ignored `SIGTERM`, a heap limit above the memory limit, and files that pile up. The verdict waits up to a minute for pods that stop.'
+                          nullable: true
+                          properties:
+                            keepAlive:
+                              description: Port behind a load balancer. Two connections stay idle on it, and get a warning if the server closes them within 55s.
+                              nullable: true
+                              properties:
+                                loadBalancer:
+                                  description: Name of the load balancer in the warning, such as `Ingress shop`.
+                                  maxLength: 160
+                                  minLength: 1
+                                  type: string
+                                port:
+                                  description: Port of the pod.
+                                  maximum: 65535.0
+                                  minimum: 1.0
+                                  type: integer
+                                url:
+                                  description: Scheme, header `Host` and path of the GET request on each connection. If the port has an HTTP probe, its request is sent instead.
+                                  maxLength: 2048
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - loadBalancer
+                              - port
+                              - url
+                              type: object
+                          type: object
                         namespace:
                           description: Namespace of the pods. Defaults to the namespace of the run.
                           maxLength: 1024
@@ -4474,7 +4503,7 @@ spec:
                           description: Whether to take a CPU profile of 4 seconds now and then, from Go and Node.js. A check that compares the CPU per request of phases then names the function that needs more. Has the same requirements as forced collections.
                           type: boolean
                         residues:
-                          description: Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
+                          description: Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources in each interval, and each fault waits for a sample after its recovery. A decision needs three cycles.
                           nullable: true
                           properties:
                             calmTime:
@@ -10865,7 +10894,7 @@ spec:
                     description: Whether warnings are errors, which fail the test.
                     type: boolean
                   faults:
-                    description: 'Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
+                    description: 'Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
                     items:
                       maxLength: 40
                       type: string

@@ -54,7 +54,7 @@ pub struct Options {
     #[arg(long, env = "SOAK_MAX_CONCURRENT_RECONCILES", default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub(super) max_concurrent_reconciles: u16,
     /// Number of threads that reconcile runs. Long operations have additional threads.
-    /// Defaults to two threads for each processor.
+    /// Defaults to two threads for each CPU.
     #[arg(long, env = "SOAK_WORKER_THREADS", value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(super) worker_threads: Option<u16>,
     /// Maximum number of worker pods of one load.

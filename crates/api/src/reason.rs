@@ -122,7 +122,7 @@ reasons! {
     /// A step has failed or an alert has fired after a signal of an inspector that the program handles itself. The cycle is inconclusive.
     DisturbedByInspector = "DisturbedByInspector", "Set `podLeaks.forceCollections` to `false`, or start Node.js with `--inspect`";
     /// A load didn't recover or a probe failed while other programs starved the pods. The cycle is inconclusive.
-    BusyNode = "BusyNode", "Repeat the run on a node with free processors, or raise the CPU requests of the pods";
+    BusyNode = "BusyNode", "Repeat the run on a node with idle CPU, or raise the CPU requests of the pods";
     /// A load didn't recover, and new pods had the same symptom. The cycle is inconclusive.
     OutsideCause = "OutsideCause", "Check the dependencies of the service and its network, and repeat the run";
     /// The operator can't plan `spec.test` for the workload as it is, so the run has no verdict.
@@ -191,7 +191,7 @@ reasons! {
     /// The cron expression or the time zone is invalid, or the schedule never matches a date.
     InvalidSchedule = "InvalidSchedule", "Correct the field in the message";
     /// A scheduled run waits until an active run has finished.
-    WaitingForRun = "WaitingForRun", "Set [`concurrencyPolicy`](../how-to/run-every-night.md#if-the-previous-run-is-still-active)";
+    WaitingForRun = "WaitingForRun", "Set [`concurrencyPolicy`](schedules.md#if-the-previous-run-is-still-active)";
     /// A scheduled run replaces the active ones, which are aborted.
     RunReplaced = "RunReplaced";
     /// A search has answered its question.

@@ -50,7 +50,7 @@ pub fn find_untested(loads: &[&LoadRecord], has_fault: bool, checks: &[CheckResu
     });
     let missing = [(loads.is_empty(), "no load"), (!has_fault, "no fault"), (!has_leak_check, "no leak check")];
     let unjudged =
-        loads.iter().filter(|load| load.unjudged).map(|load| format!("nothing judges the load {}", load.name));
+        loads.iter().filter(|load| load.unjudged).map(|load| format!("no check reads the load {}", load.name));
     let silent = loads.iter().filter(|load| load.expects_no_reply);
     let silent = silent.map(|load| format!("the load {} only connects, and expects no reply", load.name));
     let missing = missing.into_iter().filter(|(is_missing, _)| *is_missing).map(|(_, part)| part.to_owned());

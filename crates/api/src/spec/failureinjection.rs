@@ -56,7 +56,7 @@ pub struct TargetSelector {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "selector::schema")]
     pub selector: Option<LabelSelector>,
-    /// Workload that the objects must also belong to, so that the fault spares other pods with the same labels. Defaults to any.
+    /// Workload that the objects must also belong to, so that the fault doesn't affect other pods with the same labels. Defaults to any.
     pub owner: Option<Owner>,
     /// CEL condition on `object`, such as `object.status.phase == 'Running'`. Only objects for which it is true are selected.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]

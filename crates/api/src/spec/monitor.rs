@@ -194,7 +194,7 @@ pub struct PodLeaksMonitor {
     /// then names the function that needs more. Has the same requirements as forced collections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub profile_cpu: bool,
-    /// Image whose containers are judged, such as that of a new release. Others are only measured. Defaults to all images.
+    /// Image whose containers are checked, such as that of a new release. Others are only measured. Defaults to all images.
     #[schemars(length(min = 1, max = 1024))]
     pub image: Option<String>,
     /// Port that serves `/debug/pprof` with HTTP. Defaults to any port of a Go program that does.
@@ -203,7 +203,7 @@ pub struct PodLeaksMonitor {
     /// Prometheus metrics of the program that must not keep growing either.
     pub gauges: Option<Gauges>,
     /// Search for small amounts that each fault leaves behind, such as 10 sockets. With this field, the inspector measures all resources
-    /// in each interval, and each fault waits for a sample after its recovery. A judgment needs three cycles.
+    /// in each interval, and each fault waits for a sample after its recovery. A decision needs three cycles.
     pub residues: Option<ResidueSearch>,
     /// Warnings about how the container starts, stops and idles: a start that its liveness probe barely allows, an ignored `SIGTERM`, a
     /// heap limit above the memory limit, and files that pile up. The verdict waits up to a minute for pods that stop.

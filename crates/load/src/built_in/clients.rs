@@ -66,7 +66,7 @@ pub(crate) async fn send(dose: &Dose) -> Result<Delivery, String> {
     let Dose { behavior, count, rate, address, load } = dose;
     let prepare = |request| Prepared::new(request, load);
     let requests: Vec<Prepared> = load.requests.iter().map(prepare).collect::<Result<_, _>>()?;
-    let origin = requests.first().ok_or("the dose has no request")?.origin.clone();
+    let origin = requests.first().ok_or("the clients have no request")?.origin.clone();
     let token = if let Some(Auth::OAuth2(login)) = &load.auth { Some(Token::new(login, load)?) } else { None };
     if let Some(token) = &token {
         token.start().await;

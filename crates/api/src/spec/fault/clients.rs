@@ -35,7 +35,7 @@ pub enum ClientBehavior {
     UnknownPaths,
 }
 
-/// Fault that sends a limited dose from a worker pod to each target pod. It ends when the dose is sent, so it needs no `duration`.
+/// Fault that sends a number of clients from a worker pod to each target pod. It ends after the last one, so it needs no `duration`.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -48,7 +48,7 @@ pub struct ClientsFault {
     /// otherwise to 300.
     #[schemars(range(min = 1, max = 10_000))]
     pub count: Option<u32>,
-    /// Number of clients per second, from 1 to 500. The dose can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst
+    /// Number of clients per second, from 1 to 500. Together, they can take at most 2m. Defaults to 60 for `Abort`, and otherwise to 100. A burst
     /// ignores it.
     #[schemars(range(min = 1, max = 500))]
     pub rate: Option<u32>,
@@ -155,7 +155,7 @@ impl FaultSpec for ClientsFault {
                 "count",
                 "must be at most 500 for a burst",
             ),
-            (self.dose_seconds() > MAX_DOSE_SECONDS, "rate", "must be high enough to send the dose within 2m"),
+            (self.dose_seconds() > MAX_DOSE_SECONDS, "rate", "must be high enough to send all clients within 2m"),
             (self.load.is_some() && !has_load, "load", "requires an inject step of a run; set path instead"),
             (self.request.is_some() && !has_load, "request", "requires load"),
             (self.https && has_load, "https", "must not be set together with load, whose URLs have the scheme"),

@@ -52,7 +52,7 @@ macro_rules! fault_kinds {
             /// Fault that cuts pods off from their peers, breaks their connections, or adds delay, loss or a limit of the bandwidth. The
             /// default mode requires a helper pod on the node.
             network "network" Network(NetworkFault);
-            /// Fault that sends pods a dose of clients that abort, connect and close, come in a burst, or request unknown paths.
+            /// Fault that sends pods clients that abort, connect and close, come in a burst, or request unknown paths.
             clients "clients" Clients(ClientsFault);
             /// Fault that lets the DNS lookups of pods time out. Requires a helper pod on the node.
             dns "dns" Dns(DnsFault);

@@ -66,7 +66,7 @@ pub struct NetworkFault {
     /// with `delay`, `jitter`, `loss` or `bandwidth`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections: Option<ConnectionFault>,
-    /// Whether the peers are those of all TCP connections that the pod opens. Spares loopback, DNS, the Kubernetes API, the pods of the same
+    /// Whether the peers are those of all TCP connections that the pod opens. Excludes loopback, DNS, the Kubernetes API, the pods of the same
     /// workload, and the connections that the pod accepts. Must not be set together with other peers.
     #[serde(default, skip_serializing_if = "is_false")]
     pub outgoing: bool,

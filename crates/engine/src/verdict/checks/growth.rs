@@ -55,7 +55,7 @@ fn measure_subjects(
             let both = [together(" in all series together".into()), alone()].into_iter().flatten();
             let mut worst = both.max_by_key(|it| it.verdict.map(Verdict::severity))?;
             worst.remark = format!(
-                "{}; only {MAX_PODS} series are judged alone, so use max(...) or a more specific selector",
+                "{}; only {MAX_PODS} series are checked alone, so use max(...) or a more specific selector",
                 worst.remark
             );
             Some(worst)
@@ -92,7 +92,7 @@ fn measure_worst(
         describe(check, &growth, format!(" in {noun} {}{uptime}{ignored}", names[subject]), Some(samples));
     measured.worst = Some(names[subject].clone());
     if let Some(restless) = restless {
-        measured.remark = format!("; {noun} {} restarted too often to be judged", names[restless]);
+        measured.remark = format!("; {noun} {} restarted too often to be checked", names[restless]);
     }
     Some(measured)
 }

@@ -197,9 +197,9 @@ fn select_timed_source(metric: &mut MetricPlan, statistic: Statistic) -> Result<
                 "requires the statistic Mean for .rate; for failures, use loads.NAME with the statistic FailureRate",
             )
         }
-        MetricSource::Usage { resource, .. } if resource == RESTARTS || statistic == Statistic::GrowthPerHour => {
-            Err("must be unset for the restarts and the growth of pods, because each pod is judged over its whole life")
-        }
+        MetricSource::Usage { resource, .. } if resource == RESTARTS || statistic == Statistic::GrowthPerHour => Err(
+            "must be unset for the restarts and the growth of pods, because each pod is checked over its whole life",
+        ),
         MetricSource::Load { .. }
         | MetricSource::Monitor(_)
         | MetricSource::Usage { .. }

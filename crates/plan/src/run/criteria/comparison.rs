@@ -43,7 +43,7 @@ impl ComparisonPlan {
     ) -> Result<Self, PlanError> {
         let invalid = |field: &str, problem: &str| PlanError::new(format!("{path}.{field}"), problem);
         let Some(phase) = check.during.as_ref().and_then(|during| during.phase.clone()) else {
-            return Err(invalid("during.phase", "is required with comparedWith, and names the phase that is judged"));
+            return Err(invalid("during.phase", "is required with comparedWith, and names the phase that is checked"));
         };
         let is_level = matches!(check.statistic, Statistic::Min | Statistic::Max | Statistic::Mean);
         if !is_level && check.statistic.quantile().is_none() {

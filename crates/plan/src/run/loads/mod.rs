@@ -269,7 +269,7 @@ impl Plan {
         self.loads.iter().filter(move |load| !self.judges(&load.name) && !can_have_thresholds(load)).map(|load| {
             let limit = if load.spec.locust.is_some() { "any request fails" } else { "most of its requests fail" };
             let problem = format!(
-                "nothing judges this load, so it fails the run if {limit}; add a check with the metric loads.{} and the statistic FailureRate",
+                "no check reads this load, so it fails the run if {limit}; add a check with the metric loads.{} and the statistic FailureRate",
                 load.name
             );
             PlanError::new(&load.field, problem)

@@ -84,7 +84,7 @@ cases:
       export default () => { get('/'); };
   - name: few-system-tags
     quick: true
-    redder: A load that nothing judges
+    redder: A load without a check
     message: HTTP404
     script: |
       export const options = { vus: 3, iterations: 6, systemTags: ['method', 'name'] };
@@ -239,7 +239,7 @@ cases:
       export const options = { vus: 3, iterations: 6, thresholds: { checks: ['rate==1'] } };
       export default () => { check(2, { even: (it) => it % 2 == 0 }); };
   - name: most-iterations-throw
-    redder: A load that nothing judges
+    redder: A load without a check
     message: 6 of 9 iterations failed
     script: |
       export const options = { vus: 3, iterations: 9 };
@@ -252,7 +252,7 @@ cases:
       export default () => { ws.connect(`ws://${__ENV.HOST}/chat`, (socket) => socket.on('open', () => socket.close())); };
   - name: websocket-refused
     quick: true
-    redder: A load that nothing judges
+    redder: A load without a check
     message: 6 of 9 requests failed (6 ConnectionRefused)
     script: |
       import { WebSocket } from 'k6/experimental/websockets';

@@ -120,7 +120,7 @@ fn each_series_of_query_is_judged_and_named() {
     expect(&monitored(query("Record"), leak.clone(), both), Failed, "in series pod=b");
     expect(&monitored(query("Record"), leak.clone(), both), Failed, " is 137 ");
     let many = |at| Some((0..20).map(|number| grows(&number.to_string(), at, 0.0)).collect());
-    expect(&monitored(query("Record"), leak, many), Succeeded, "only 16 series are judged alone");
+    expect(&monitored(query("Record"), leak, many), Succeeded, "only 16 series are checked alone");
 }
 
 #[test]

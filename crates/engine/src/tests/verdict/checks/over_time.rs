@@ -266,7 +266,7 @@ fn success_says_what_it_did_not_test() {
     let status = five_minutes(json!({"statistic": "Max", "max": "1s"}), |_, _| 30).run_for(HOUR);
     assert_eq!(missing(&status), "not tested: no fault, no leak check");
     let status = five_minutes(json!({"metric": "cycle", "statistic": "Max", "max": "1h"}), |_, _| 30).run_for(HOUR);
-    assert!(missing(&status).ends_with("nothing judges the load shop"));
+    assert!(missing(&status).ends_with("no check reads the load shop"));
     let status = with_fault(json!({"statistic": "Max", "max": "1s"}), 0..0, |_, _| 30);
     assert_eq!(missing(&status), "not tested: no leak check");
 }

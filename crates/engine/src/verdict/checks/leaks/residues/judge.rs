@@ -152,7 +152,7 @@ pub(in super::super) fn describe_growing_class(residues: &Residues, monitor: &Po
         return None;
     }
     Some(format!(
-        "objects of the class {class} grow by {per_minute} per minute without faults too, which can be a cache that fills, so they are not judged"
+        "objects of the class {class} grow by {per_minute} per minute without faults too, which can be a cache that fills, so they aren't counted"
     ))
 }
 
@@ -215,15 +215,15 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
     let end = if is_fatal {
         ", until the pod ran out of memory"
     } else if ledger.resource == Resource::Memory {
-        ", but allocators keep such memory for later, so it is not judged"
+        ", but allocators keep such memory for later, so it isn't counted"
     } else if is_cache {
-        ", but this cache has a limit, so it is not judged"
+        ", but this cache has a limit, so it isn't counted"
     } else if fits_pool(residue) {
-        ", but a pool can keep two for each client, so it is not judged"
+        ", but a pool can keep two for each client, so it isn't counted"
     } else if !evidence.is_proven && residue.was_cleared {
-        ", but a later fault cleared it; to judge it, leave that fault out"
+        ", but a later fault cleared it; to decide about it, leave that fault out"
     } else if !evidence.is_proven {
-        ", but the pod had no calm time that could prove it"
+        ", but the pod had too little time without faults to prove it"
     } else if ordinary.is_some_and(|rate| rate * last.work_seconds < NEGLIGIBLE * amount) {
         ", and ordinary requests leave none"
     } else {
