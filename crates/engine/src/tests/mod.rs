@@ -1,5 +1,6 @@
 //! Tests of the state machine of runs with a simulated cluster and clock.
 
+mod adaptive_schedule;
 mod busy_node;
 mod checkpoint;
 mod clusters;
