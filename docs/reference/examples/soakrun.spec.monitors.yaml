@@ -47,7 +47,7 @@ monitors:
         keepFiringFor: 30s
         severity: Critical
         policy: FailRun
-        message: the shop can no longer spare a pod
+        message: the shop can no longer lose a pod
   - name: errors
     promql:
       url: http://prometheus.monitoring.svc:9090

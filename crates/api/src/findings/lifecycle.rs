@@ -107,9 +107,9 @@ impl Stop {
 /// Way in which a container has ended. Each one says more than the one before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub enum StopEnd {
-    /// It still runs.
+    /// The container still runs.
     Open,
-    /// It has ended within its grace period.
+    /// The container has ended within its grace period.
     InTime,
     /// The kubelet has killed it at the end of its grace period.
     Killed,

@@ -28,7 +28,7 @@ pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     let server = server.to_ascii_lowercase();
     let of_server = SETTINGS.iter().find(|(name, _)| server.starts_with(name)).map(|(_, setting)| *setting);
     // Without a name, the port belongs to another container.
-    let setting = of_server.or_else(|| of_runtime(lifecycle.runtime).filter(|_| !server.is_empty()));
+    let setting = of_server.or_else(|| default_setting(lifecycle.runtime).filter(|_| !server.is_empty()));
     let example = setting.map(|setting| format!(", as with {setting}")).unwrap_or_default();
     Some(Claim {
         subject: "http".into(),
@@ -39,7 +39,7 @@ pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     })
 }
 
-const fn of_runtime(runtime: Runtime) -> Option<&'static str> {
+const fn default_setting(runtime: Runtime) -> Option<&'static str> {
     match runtime {
         Runtime::Node => Some("server.keepAliveTimeout = 75_000"),
         Runtime::Go => Some("IdleTimeout of http.Server, which defaults to ReadTimeout"),

@@ -177,7 +177,7 @@ pub(super) fn describe_activity(status: &RunState, now: DateTime<Utc>) -> String
     let left = match planned.map(|(duration, started_at)| (started_at + duration.as_chrono() - now).as_seconds_f64()) {
         None => String::new(),
         Some(seconds) if seconds > 0.0 => format!("about {} left", format::duration(60.0 * (seconds / 60.0).ceil())),
-        Some(_) => "longer than planned".into(),
+        Some(_) => "the test takes longer than planned".into(),
     };
     format!("{name:<19} {left}").trim_end().to_owned()
 }
