@@ -215,9 +215,13 @@ impl<'a> Table<'a> {
         let recovery = steps.iter().find_map(|step| number_of(step, InjectStep::TIME_TO_RECOVER));
         let rollout = steps.iter().find(|step| step.name == "restarted").and_then(|step| step.seconds);
         let time = whole_seconds(recovery.or(rollout).unwrap_or(0.0));
-        self.calm_part(name, |requests, _| {
+        let row = self.calm_part(name, |requests, _| {
             format!("new pods were ready in {time}, and {}", requests.trim_end_matches(','))
-        })
+        })?;
+        match self.warning(name) {
+            Some(symptom) if row.mark == Mark::Ok => Some(part(name, Mark::Warning, symptom)),
+            _ => Some(row),
+        }
     }
 
     /// Returns the rows of the faults of clients and of the network.
@@ -311,6 +315,7 @@ impl<'a> Table<'a> {
             Some(match (status.outcome, smallest, evidence.max) {
                 (Outcome::Inconclusive, ..) => part(LEAKS, Mark::Unclear, "couldn't be decided"),
                 (Outcome::Failed, ..) => part(LEAKS, Mark::Skipped, "what the faults leave hides a slower growth"),
+                _ if let Some(symptom) = self.warning(LEAKS) => part(LEAKS, Mark::Warning, symptom),
                 (_, Some(smallest), _) => part(LEAKS, Mark::Ok, self.describe_smallest_leak(smallest)),
                 (_, None, Some(max)) => part(LEAKS, Mark::Ok, format!("none above {} per hour", format::bytes(max))),
                 (_, None, None) => part(LEAKS, Mark::Ok, "none"),

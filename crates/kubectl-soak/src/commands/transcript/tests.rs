@@ -117,6 +117,20 @@ fn part_with_warning_is_not_ok() {
 }
 
 #[test]
+fn slow_leak_and_slow_start_mark_their_parts() {
+    use soak_api::findings::FindingKind::{SlowLeak, SlowStart};
+    let mut records = read("success");
+    let warnings = [SlowLeak, SlowStart].map(|kind| Finding { kind, ..Finding::default() });
+    records.summary.as_mut().unwrap().warnings = warnings.into();
+    let mut lines = transcript(&records);
+    lines.retain(|line| line.starts_with("  warning"));
+    assert_eq!(
+        lines,
+        ["  warning  restart             the start is slow", "  warning  leaks               a resource keeps growing"]
+    );
+}
+
+#[test]
 fn part_that_lost_requests_on_busy_node_is_not_ok() {
     let mut summary = read("success").summary.unwrap();
     summary.loads[0].failures_by_phase.insert("serve".into(), 7);
