@@ -20,6 +20,8 @@ const OUTAGE: i64 = 30;
 enum Requests {
     Succeed,
     Fail,
+    /// The driver gives up after 8 seconds.
+    FailLate,
     TimeOut,
     /// Two requests time out after 10 seconds.
     FewTimeOut,
@@ -55,13 +57,14 @@ fn edit_tick(tick: &mut soak_analysis::load::Tick) {
     let (failures, cause) = match service.requests {
         _ if !(0..OUTAGE).contains(&second) => return,
         _ if service.unready_after.is_some_and(|after| second >= after) => (RATE, cause::CONNECTION_REFUSED),
-        Requests::Fail => (RATE, "HTTP503"),
+        Requests::Fail | Requests::FailLate => (RATE, "HTTP503"),
         Requests::TimeOut => (RATE, cause::TIMEOUT),
         Requests::FewTimeOut if second == 10 => (2, cause::TIMEOUT),
         Requests::FewTimeOut | Requests::Succeed => return,
     };
     let mut tally = Tally::default();
-    (0..RATE).for_each(|index| tally.record(std::time::Duration::from_millis(2), (index < failures).then_some(cause)));
+    let duration = std::time::Duration::from_millis(if service.requests == Requests::FailLate { 8_000 } else { 2 });
+    (0..RATE).for_each(|index| tally.record(duration, (index < failures).then_some(cause)));
     tick.requests.insert("home".into(), tally);
 }
 
@@ -190,6 +193,8 @@ fn growth_until_end_of_outage_is_warning_unless_requests_wait() {
     assert_eq!(Service { grows_for: 18, ..strict }.judge(), TOLERANT.judge());
     let waiting = Service { requests: Requests::TimeOut, ..strict };
     assert_eq!(waiting.judge(), (false, RequestEffect::Hang, String::new(), String::new()));
+    let warning = |requests| Service { requests, ..growing }.judge().3;
+    assert_eq!([warning(Requests::Fail), warning(Requests::FailLate)], [id, ""]);
 }
 
 #[test]

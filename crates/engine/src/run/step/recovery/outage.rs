@@ -15,6 +15,8 @@ use soak_plan::run::LoadRecovery;
 const UNREADY_AT: &str = "unreadyAt";
 /// Time by which the operator can notice that later than the Service does.
 const NOTICE_TIME: TimeDelta = TimeDelta::seconds(2);
+/// Median duration of requests from which their number can still grow at the end of an outage.
+const LONG_WAIT_SECONDS: f64 = 5.0;
 
 /// Notes that no target is ready.
 pub(super) fn note_unready(step: &mut StepStatus, now: DateTime<Utc>) {
@@ -43,7 +45,11 @@ pub(super) fn complete(
     let unready_at = step.outputs.get(UNREADY_AT).and_then(OutputValue::as_time);
     let requests = course::find_effect(health, from, unready_at.map_or(until, |at| until.min(at - NOTICE_TIME)));
     // Each request that waits holds memory, but only until its timeout.
-    let has_waiting_requests = matches!(requests, RequestEffect::Hang | RequestEffect::Unknown);
+    let has_waiting_requests = match requests {
+        RequestEffect::Succeed => false,
+        RequestEffect::Slow { seconds } | RequestEffect::Fail { seconds, .. } => seconds >= LONG_WAIT_SECONDS,
+        RequestEffect::Hang | RequestEffect::Unknown => true,
+    };
     let outage = Outage {
         from,
         seconds: (until - from).as_seconds_f64(),
