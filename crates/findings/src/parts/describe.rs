@@ -326,7 +326,8 @@ impl<'a> Table<'a> {
     fn describe_smallest_leak(&self, SmallestLeak { resource, per_hour }: &SmallestLeak) -> String {
         let own = format!("none above {} per hour", resource.describe_amount(*per_hour));
         let Some(LongerTest { duration, factor }) = self.plan.longer else { return own };
-        let longer = format!("--duration {duration} would find about {}", format::bytes(per_hour / factor.max(1.0)));
+        let longer =
+            format!("--duration {duration} would lower that to about {}", format::bytes(per_hour / factor.max(1.0)));
         format!("{own}; {}", self.run.reader.translate(&longer))
     }
 
@@ -339,7 +340,7 @@ impl<'a> Table<'a> {
             _ => has_row(name) || has_row(NETWORK) && is_of_network(name),
         };
         let names: Vec<&str> = self.plan.faults.iter().map(String::as_str).filter(|name| !is_shown(name)).collect();
-        let result = format!("not injected: {}", names.join(", "));
+        let result = format!("the test ended before: {}", names.join(", "));
         (self.is_final() && !names.is_empty())
             .then(|| part(&counted(names.len() as u64, "fault"), Mark::Skipped, result))
     }

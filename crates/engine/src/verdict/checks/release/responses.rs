@@ -134,7 +134,7 @@ pub(super) fn evaluate(
     } else if let Some(obstacle) = find_obstacle(&rows, proofs).or_else(|| scaling.map(str::to_owned)) {
         (Outcome::Inconclusive, obstacle)
     } else {
-        (Outcome::Succeeded, format!("{new} responds no worse than {old} to {proofs} of {count} operations"))
+        (Outcome::Succeeded, format!("{new} responds no worse than {old}, for {proofs} of {count} operations"))
     };
     let fixed: Vec<&str> = rows.iter().filter(|row| row.comparison.is_fixed).map(|row| row.title.as_str()).collect();
     let fixed = (!fixed.is_empty()).then(|| list(&fixed));
