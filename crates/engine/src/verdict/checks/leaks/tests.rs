@@ -283,8 +283,8 @@ fn find_slow_leak(own: fn(f64) -> f64, others: fn(f64) -> f64) -> Option<soak_ap
 #[test]
 fn steady_growth_of_half_the_smallest_leak_is_slow_leak() {
     let found = find_slow_leak(|minutes| minutes, |_| 0.0).unwrap();
-    assert_eq!((found.site.as_str(), (found.per_hour / MIB).round()), ("main.trace", 60.0));
-    assert_eq!((60.0 * found.hours_to_decide).round(), 10.0);
+    let (mebibytes, minutes) = ((found.per_hour / MIB).round(), (60.0 * found.hours_to_decide).round());
+    assert_eq!((found.site.as_str(), mebibytes, minutes), ("main.trace", 60.0, 10.0));
 }
 
 #[test]
