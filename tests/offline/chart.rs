@@ -366,7 +366,8 @@ fn role_for_tests_is_optional_and_has_exactly_what_tests_need() {
     let mut needed = BTreeSet::new();
     for requirement in soak_plan::permissions::for_test().known {
         let group = requirement.api_version.rsplit_once('/').map_or("", |(group, _)| group);
-        let plural = format!("{}s", requirement.kind.to_lowercase().replace("policy", "policie"));
+        let plural =
+            format!("{}s", requirement.kind.to_lowercase().replace("policy", "policie").replace("ingress", "ingresse"));
         let resource = format!("{plural}/{}", requirement.subresource);
         needed
             .extend(requirement.verbs.iter().map(|verb| format!("{verb} {group} {}", resource.trim_end_matches('/'))));
