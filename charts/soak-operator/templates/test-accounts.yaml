@@ -1,5 +1,5 @@
 {{- if .Values.rbac.testAccounts }}
-# Permissions of runs with spec.test. They exceed those of the role edit only by pods/ephemeralcontainers, and by the list of routes.
+# Permissions of runs with spec.test. They exceed those of the role edit only by pods/ephemeralcontainers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -13,10 +13,8 @@ rules:
   - {apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch]}
   - {apiGroups: [""], resources: [pods/eviction, pods/exec], verbs: [create]}
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch, watch]}
-  - {apiGroups: [gateway.networking.k8s.io], resources: [httproutes], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
-  - {apiGroups: [route.openshift.io], resources: [routes], verbs: [list]}
   - {apiGroups: [soak.dev], resources: [failureinjections], verbs: [create, delete, get, list, patch, watch]}
   - {apiGroups: [soak.dev], resources: [soakruns], verbs: [get, list]}
 ---

@@ -35,7 +35,5 @@ pub(super) fn add(collector: &mut Collector<'_>) {
     for kind in ["Ingress", "NetworkPolicy"] {
         collector.add(&["list"], &Objects::of("networking.k8s.io/v1", kind));
     }
-    collector.add(&["list"], &Objects::of("gateway.networking.k8s.io/v1", "HTTPRoute"));
-    collector.add(&["list"], &Objects::of("route.openshift.io/v1", "Route"));
     collector.add(&["get", "list"], &Objects::of(&own, "SoakRun"));
 }
