@@ -4,7 +4,7 @@
 
 use std::{
     env, fs,
-    io::Read,
+    io::{self, Read},
     process::{Child, Command, Stdio},
 };
 
@@ -62,8 +62,20 @@ impl Waiting {
     fn output(mut self) -> String {
         let mut text = String::new();
         self.0.stdout.take().unwrap().read_to_string(&mut text).unwrap();
-        self.0.wait().unwrap();
         text
+    }
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        // `timeout` passes this signal on to the client.
+        if self.hangs() {
+            Command::new("kill").arg(self.0.id().to_string()).status().unwrap();
+        }
+        self.0.wait().unwrap();
+        if let Some(output) = self.0.stdout.take() {
+            println!("output of a waiting client: {:?}", io::read_to_string(output));
+        }
     }
 }
 
@@ -121,12 +133,17 @@ impl Shop {
 
     /// Opens a connection to each database that then sends nothing.
     async fn open_connections(&self) -> [Waiting; 2] {
-        let scripts = [format!("{} blpop jobs 0", self.redis), format!("{} 'select pg_sleep(600)'", self.psql)];
+        // PostgreSQL keeps sleeping for a client that it has lost, so each client needs its own name.
+        let name = format!("sleeper-{}", fastrand::u64(..));
+        let scripts = [
+            format!("{} blpop jobs 0", self.redis),
+            format!("env PGAPPNAME={name} {} 'select pg_sleep(900)'", self.psql),
+        ];
         let clients =
-            scripts.map(|it| Waiting(self.network.command(&format!("exec timeout 120 {it}")).spawn().unwrap()));
+            scripts.map(|it| Waiting(self.network.command(&format!("exec timeout 900 {it}")).spawn().unwrap()));
         self.network.wait_for(&format!("{} info clients", self.redis), "blocked_clients:1").await;
-        let sleepers = "select 'sleeping' from pg_stat_activity where wait_event = 'PgSleep' and query_start > now() - interval '5 s'";
-        self.network.wait_for(&format!("{} \"{sleepers}\"", self.psql), "sleeping").await;
+        let query = format!("select wait_event from pg_stat_activity where application_name = '{name}'");
+        self.network.wait_for(&format!("{} \"{query}\"", self.psql), "PgSleep").await;
         clients
     }
 
@@ -231,7 +248,7 @@ async fn real_clients_see_reset_dead_and_stalled_connections() {
 #[tokio::test]
 async fn counted_traffic_tells_busy_dependency_from_idle_one_and_port_selects_it() {
     let shop = Shop::start().await;
-    let [_, mut postgres] = shop.open_connections().await;
+    let [_redis, mut postgres] = shop.open_connections().await;
     let _client =
         Server::spawn(&mut shop.network.command(&format!("exec {} -r -1 -i 0.01 ping >/dev/null", shop.redis)));
     let mut counting = fault("Stall");
@@ -250,7 +267,6 @@ async fn counted_traffic_tells_busy_dependency_from_idle_one_and_port_selects_it
     assert_contains(&shop.network.run(&format!("{} ping", shop.redis)), "Connection refused");
     assert!(shop.network.run(&format!("{} 'select 6 * 7'", shop.psql)).contains("42") && postgres.hangs());
     shop.revert("outage").await;
-    postgres.0.kill().unwrap();
     shop.fixture.delete().await;
 }
 
