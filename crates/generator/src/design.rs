@@ -174,11 +174,12 @@ impl<'a> Design<'a> {
         if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.workload.script) {
             add("the responses of the release".into(), cause.clone(), faults::ADD_LOAD);
         }
-        if !self.workload.can_list_ingresses && self.keep_alive_traffic().is_some_and(|it| it.load_balancer.is_none()) {
+        let forbidden = self.workload.routes.forbidden.join(",");
+        if !forbidden.is_empty() && self.keep_alive_traffic().is_some_and(|it| it.load_balancer.is_none()) {
             add(
                 "the keep-alive timeout".into(),
-                "the test may not list Ingresses".into(),
-                "ask an administrator to allow that, as the chart value rbac.testAccounts does",
+                "the test may not see whether a load balancer leads to the service".into(),
+                &format!("ask an administrator to let the test list {forbidden}"),
             );
         }
         let others = self.workload.other_containers();

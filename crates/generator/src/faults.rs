@@ -254,7 +254,9 @@ impl Faults {
         if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| !faults.repeated.is_empty()) {
             faults.omitted.push(without_inspector("what faults leave behind", obstacle));
         }
-        if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| faults.lifecycle.is_some()) {
+        if faults.lifecycle.is_some()
+            && let Some(obstacle) = &workload.inspection_obstacle
+        {
             faults.omitted.push(without_inspector("how the pods start, stop and idle", obstacle));
         }
         // The other clients wait for a response, which shows whether they have passed the proxy.

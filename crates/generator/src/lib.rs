@@ -36,7 +36,7 @@ use soak_api::{
 
 pub use design::short_name;
 pub use hints::describe_plan;
-pub use load_balancers::Route;
+pub use load_balancers::{Route, Routes};
 pub use options::{check_fault, check_options, check_pattern, check_test};
 pub use workload::{NetworkMode, Pods, Script, Tool, Workload};
 

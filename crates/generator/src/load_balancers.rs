@@ -13,6 +13,14 @@ use soak_api::text;
 /// Maximum length of the name of an object in a sentence.
 const MAX_NAME: usize = 100;
 
+/// Ingresses and routes of a namespace.
+#[derive(Clone, Debug, Default)]
+pub struct Routes {
+    pub found: Vec<Route>,
+    /// Resources of the cluster that the test may not list, such as `ingresses.networking.k8s.io`.
+    pub forbidden: Vec<String>,
+}
+
 /// Ingress, `HTTPRoute`, or `Route` of `route.openshift.io`.
 #[derive(Clone, Debug)]
 pub struct Route {
@@ -82,7 +90,8 @@ pub(crate) fn find(workload: &Workload, pod_port: i32) -> Option<String> {
             && backend.namespace.as_ref().is_none_or(|it| *it == workload.namespace)
     };
     ports::find_all(workload).iter().filter(|port| port.target == pod_port).find_map(|port| {
-        let route = workload.routes.iter().find(|route| route.backends.iter().any(|backend| leads_to(backend, port)));
+        let route =
+            workload.routes.found.iter().find(|route| route.backends.iter().any(|backend| leads_to(backend, port)));
         let is_balanced = port.service.spec.as_ref().is_some_and(|spec| spec.type_.as_deref() == Some("LoadBalancer"));
         route
             .map(|route| route.title.clone())
@@ -119,10 +128,10 @@ mod tests {
                 Some("Route web"),
             ),
         ] {
-            workload.routes = vec![route];
+            workload.routes.found = vec![route];
             assert_eq!(find(&workload, 8_080).as_deref(), expected, "{:?}", workload.routes);
         }
-        workload.routes.clear();
+        workload.routes.found.clear();
         workload.services[0].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
         assert_eq!(find(&workload, 8_080).as_deref(), Some("Service shop"));
     }

@@ -17,7 +17,7 @@ use k8s_openapi::{
 use kube::core::SelectorExt;
 
 use crate::{
-    Refusal, Route, TestOptions, WorkloadKind, container, dependencies, openapi::Document, ports, quota,
+    Refusal, Routes, TestOptions, WorkloadKind, container, dependencies, openapi::Document, ports, quota,
     requests::encode_path,
 };
 use soak_api::{
@@ -153,8 +153,7 @@ pub struct Workload {
     pub quotas: Vec<ResourceQuota>,
     pub limit_ranges: Vec<LimitRange>,
     pub network_policies: Vec<NetworkPolicy>,
-    pub routes: Vec<Route>,
-    pub can_list_ingresses: bool,
+    pub routes: Routes,
     /// Pods of other workloads that the Services of this one select.
     pub neighbors: Vec<Pod>,
     /// Spec of one of the pods, with what webhooks and defaults have added.
@@ -190,8 +189,7 @@ impl Workload {
             quotas: Vec::new(),
             limit_ranges: Vec::new(),
             network_policies: Vec::new(),
-            routes: Vec::new(),
-            can_list_ingresses: true,
+            routes: Routes::default(),
             neighbors: Vec::new(),
             running_spec: None,
             selected_container: None,

@@ -3,6 +3,7 @@
 //! The operator gives it the client of a run's service account, and the plugin that of the user.
 
 mod inspection;
+mod routes;
 
 use std::{fmt::Debug, time::Duration};
 
@@ -12,13 +13,9 @@ use k8s_openapi::{
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
         core::v1::{ConfigMap, Pod},
-        networking::v1::Ingress,
     },
 };
-use kube::{
-    Api, Client, Resource,
-    api::{ApiResource, DynamicObject, GroupVersionKind, ListParams},
-};
+use kube::{Api, Client, Resource, api::ListParams};
 use serde::de::DeserializeOwned;
 
 use soak_api::{
@@ -29,7 +26,7 @@ use soak_api::{
     },
     text,
 };
-use soak_generator::{Pods, Refusal, Route, Workload};
+use soak_generator::{Pods, Refusal, Workload};
 use soak_net::cluster::{client::PROXY_REQUEST, error::ApiFailure, pages::Pages};
 
 /// Maximum number of objects of one kind.
@@ -89,7 +86,7 @@ impl Survey<'_> {
         workload.quotas = self.list_if_allowed(ListParams::default()).await?;
         workload.limit_ranges = self.list_if_allowed(ListParams::default()).await?;
         workload.network_policies = self.list_if_allowed(ListParams::default()).await?;
-        self.read_routes(&mut workload).await?;
+        workload.routes = routes::read(&self.client, self.namespace).await?;
         workload.neighbors = self.find_neighbors(&workload).await?;
         if self.reader == Reader::User {
             workload.config_maps = self.read_environment(&workload).await;
@@ -158,20 +155,6 @@ impl Survey<'_> {
 
     async fn list<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {
         list_all(&self.api(), parameters).await
-    }
-
-    /// Reads the Ingresses and the routes. Most clusters lack some of these kinds.
-    async fn read_routes(&self, workload: &mut Workload) -> Result<(), ApiFailure> {
-        let ingresses = self.list::<Ingress>(ListParams::default()).await;
-        workload.can_list_ingresses = ingresses.is_ok();
-        workload.routes = ingresses.or_else(unless_transient)?.into_iter().map(Route::from).collect();
-        for (group, kind) in [("gateway.networking.k8s.io", "HTTPRoute"), ("route.openshift.io", "Route")] {
-            let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, "v1", kind));
-            let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), self.namespace, &resource);
-            let routes = list_all(&api, ListParams::default()).await.or_else(unless_transient)?;
-            workload.routes.extend(routes.iter().map(|route| Route::new(kind, route)));
-        }
-        Ok(())
     }
 
     async fn list_if_allowed<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {

@@ -112,6 +112,15 @@ fn only_lifecycle_adds_its_measurements_and_fills_pools_before_restart() {
     for faults in ["all,-lifecycle", "burst,restart"] {
         assert_eq!(has_parts(&workload, faults), (false, false, false));
     }
-    let denied = Workload { can_list_ingresses: false, ..shop() };
-    assert_eq!(plan(&denied, "all", None).plan.left_out[0].part, "the keep-alive timeout");
+}
+
+#[test]
+fn forbidden_routes_are_gap_unless_load_balancer_is_known() {
+    let mut workload = shop();
+    workload.routes.forbidden = vec!["httproutes.gateway.networking.k8s.io".into()];
+    let gap = plan(&workload, "all", None).plan.left_out.remove(0);
+    assert!(gap.part == "the keep-alive timeout" && gap.fix.contains("list httproutes."), "{gap:?}");
+    assert_eq!(plan(&workload, "all,-lifecycle", None).plan.left_out, []);
+    workload.services[2].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
+    assert_eq!(plan(&workload, "all", None).plan.left_out, []);
 }

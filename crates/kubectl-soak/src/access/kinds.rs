@@ -85,5 +85,5 @@ fn needs_discovery(requirement: &Requirement) -> bool {
 }
 
 fn is_built_in(group: &str) -> bool {
-    [".k8s.io", ".openshift.io"].iter().any(|end| group.ends_with(end))
+    group.strip_suffix(".k8s.io").is_some()
 }
