@@ -24,8 +24,10 @@ pub(super) fn task(target: &Target<'_>, keep_alive: Option<&KeepAlivePort>) -> L
 
 /// A container that has restarted can meet the fault that ended it, so only the first start counts.
 fn find_liveness(target: &Target<'_>) -> Option<Liveness> {
-    let is_exposed = target.spec.startup_probe.is_none() && target.restarts() == 0;
-    let probe = target.spec.liveness_probe.as_ref().filter(|_| is_exposed)?;
+    if target.spec.startup_probe.is_some() || target.restarts() > 0 {
+        return None;
+    }
+    let probe = target.spec.liveness_probe.as_ref()?;
     // The defaults are those of Kubernetes.
     let or = |field: Option<i32>, default: u64| field.map_or(default, |value| value.unsigned_abs().into());
     let repetitions = or(probe.period_seconds, 10) * or(probe.failure_threshold, 3).saturating_sub(1);

@@ -2,12 +2,14 @@
 //!
 //! This folder may use ephemeral containers. Each evaluation starts from the state of the pods, so the operator can restart at any time.
 
+mod ends;
 mod lifecycle;
 mod lines;
 mod peers;
 mod plan;
 mod reader;
 mod signals;
+mod start;
 mod stop;
 mod termination;
 mod trials;
@@ -29,7 +31,6 @@ use tokio::sync::Notify;
 use super::{MonitorContext, usage};
 use crate::{
     ephemeral::{self, State, Target},
-    injection_error::InjectionError,
     injection_limits::InjectionLimits,
 };
 use lines::Parser;
@@ -37,18 +38,14 @@ use peers::Peers;
 use plan::Need;
 use reader::{Log, Reader};
 use soak_api::{
-    checkpoint::{CpuSample, Inspection, Resource, SignalOutcome},
-    findings::StopEnd,
+    checkpoint::{CpuSample, Inspection, Resource},
     names::label,
     spec::{monitor::PodLeaksMonitor, owner::PodFilter},
     text,
 };
-use soak_helper::{
-    ExitStatus,
-    ephemeral::inspect::{Collections, Config, MAX_LINE_BYTES},
-};
-use soak_limits::{clock, fair, memory::CacheMemory};
-use soak_net::cluster::{Cluster, error::Class, kinds::uid, object::is_path_segment};
+use soak_helper::{ExitStatus, ephemeral::inspect::MAX_LINE_BYTES};
+use soak_limits::{clock, memory::CacheMemory};
+use soak_net::cluster::{Cluster, kinds::uid, object::is_path_segment};
 use soak_plan::monitor::{Inspections, MAX_INSPECTED_PODS, Readings, Subject, resources};
 use trials::{Trial, Trials};
 
@@ -297,88 +294,6 @@ impl Inspectors {
         }
     }
 
-    async fn start(
-        &mut self,
-        monitor: &PodLeaksMonitor,
-        place: &Place<'_>,
-        target: &Target<'_>,
-        (name, id): (&str, &str),
-    ) -> Result<(), String> {
-        let image = self.settings.image.clone();
-        let image = image
-            .ok_or("the inspector needs the operator's image; the administrator can set it with --helper-image")?;
-        let Some(collections) = self.decide_collections(monitor, place, target).await? else {
-            self.skipped_pods += 1;
-            return Ok(());
-        };
-        self.is_starting = true;
-        let is_resource = |item: &String| resources(monitor).any(|resource| resource.to_string() == *item);
-        let mut ignore = monitor.ignore.iter().filter(|item| !item.is_empty() && !is_resource(item)).cloned().collect();
-        peers::add_addresses(&mut ignore, place.api.clone().into_client(), place.namespace).await;
-        let config = Config {
-            container: id.to_owned(),
-            interval: self.interval,
-            lifetime: self.settings.lifetime,
-            memory_limit: target.memory_limit(),
-            collections,
-            has_host_network: target.pod_spec.host_network == Some(true),
-            pprof_port: monitor.pprof_port,
-            gauges: monitor.gauges.clone(),
-            searches_residues: monitor.residues.is_some(),
-            profiles_cpu: monitor.profile_cpu,
-            ignore,
-            lifecycle: monitor.lifecycle.as_ref().map(|search| {
-                let keep_alive = search.keep_alive.as_ref().filter(|_| !self.knows_keep_alive(target.image()));
-                lifecycle::task(target, keep_alive)
-            }),
-        };
-        let container = target.container(name, &image, &["inspect", "--key", name, &json!(config).to_string()]);
-        match ephemeral::add(&place.api, target.pod, &container).await {
-            // The next evaluation has the current pod.
-            Err(failure) if !matches!(failure.class, Class::NotFound | Class::Conflict) => {
-                let fix = if failure.class.is_transient() { "" } else { " (podUsage needs none)" };
-                Err(format!("failed to add an ephemeral container{fix}: {failure}"))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns whether an inspector has left connections of an image idle. More of them could only delay the stop of a pod.
-    fn knows_keep_alive(&self, image: &str) -> bool {
-        let image = text::cut(image, text::MESSAGE);
-        self.readers
-            .iter()
-            .map(|reader| reader.received.lock())
-            .any(|it| it.inspection.image == image && it.lifecycle.keep_alive.is_some())
-    }
-
-    /// Returns whether a new inspector may send signals, or `None` if it must wait for the effect of another one.
-    async fn decide_collections(
-        &mut self,
-        monitor: &PodLeaksMonitor,
-        place: &Place<'_>,
-        target: &Target<'_>,
-    ) -> Result<Option<Collections>, String> {
-        if monitor.force_collections == Some(false) {
-            return Ok(Some(Collections::Unwanted));
-        }
-        match self.settings.limits.check_allowed(place.cluster, place.namespace).await {
-            Ok(()) => {}
-            Err(InjectionError::Permanent { message, .. }) => return Ok(Some(Collections::Denied(message))),
-            Err(InjectionError::Temporary { message, .. } | InjectionError::NoMatch { message }) => {
-                return Err(message);
-            }
-        }
-        // The last line of an inspector that has ended can announce a signal.
-        let has_unread_log = self.readers.iter().any(|reader| reader.received.lock().is_unread());
-        Ok(match self.settings.signals.find(&text::cut(target.image(), text::MESSAGE)) {
-            Some(signal) if signal.outcome == SignalOutcome::Pending => None,
-            Some(signal) => Some(Collections::after_failed(&signal.name)),
-            None if has_unread_log || !self.trials.admit(target) => None,
-            None => Some(Collections::Allowed),
-        })
-    }
-
     /// Returns the reader of an inspector, and starts it if necessary.
     fn follow(
         &mut self,
@@ -441,50 +356,6 @@ impl Inspectors {
         for reader in &self.readers {
             reader.received.lock().add_peer_count(count.try_into().unwrap_or(u32::MAX));
         }
-    }
-
-    /// Starts to follow each inspected container whose pod was just deleted.
-    fn follow_stops(&mut self, api: &Api<Pod>, pods: &[Pod], container: Option<&str>) {
-        for reader in self.readers.iter_mut().filter(|reader| reader.termination.is_none()) {
-            let Some(target) = find_pod(pods, &reader.id).and_then(|(pod, _)| Target::find(pod, container)) else {
-                continue;
-            };
-            let mut received = reader.received.lock();
-            let stop = follow_stop(None, target.pod, &target.spec.name);
-            let Some(stop) = stop.filter(|_| received.inspection.restarts == target.restarts()) else { continue };
-            received.set_stop(Some(stop));
-            if stop.end == StopEnd::Open {
-                let watch = termination::watch(
-                    api.clone(),
-                    target.pod.clone(),
-                    target.spec.name.clone(),
-                    reader.received.clone(),
-                );
-                reader.termination = Some(fair::spawn(watch));
-            }
-        }
-    }
-
-    /// Tells the readers which inspectors have ended and why, and drops the oldest of them.
-    fn note_ends(&mut self, pods: &[Pod], container: Option<&str>) {
-        for reader in &self.readers {
-            let found = find_pod(pods, &reader.id);
-            let mut received = reader.received.lock();
-            received.has_ended |= found.and_then(|(pod, name)| ephemeral::state(pod, name)) != Some(State::Running);
-            received.is_stopping |= found.is_some_and(|(pod, _)| pod.metadata.deletion_timestamp.is_some());
-            let target = found.and_then(|(pod, _)| Target::find(pod, container));
-            let end = target.and_then(|it| it.end_after(received.inspection.restarts));
-            if !received.inspection.ran_out_of_memory && end.is_some_and(|it| it.is_out_of_memory) {
-                Arc::make_mut(&mut received.inspection).ran_out_of_memory = true;
-            }
-        }
-        let has_ended = |reader: &Reader| reader.received.lock().has_ended;
-        let mut excess = self.readers.iter().filter(|reader| has_ended(reader)).count().saturating_sub(MAX_ENDED);
-        self.readers.retain(|reader| {
-            let is_dropped = excess > 0 && has_ended(reader);
-            excess -= usize::from(is_dropped);
-            !is_dropped
-        });
     }
 }
 

@@ -26,10 +26,11 @@ pub fn follow_stop(known: Option<Stop>, pod: &Pod, container: &str) -> Option<St
         let deadline = DateTime::from_timestamp(pod.metadata.deletion_timestamp.as_ref()?.0.as_second(), 0)?;
         Some(Stop { since: deadline - TimeDelta::seconds(grace_seconds.into()), grace_seconds, end: StopEnd::Open })
     })?;
-    let state = Target::find(pod, Some(container)).and_then(|target| target.state());
-    let Some(end) = state.and_then(|state| state.terminated.as_ref()).filter(|_| stop.end == StopEnd::Open) else {
+    if stop.end != StopEnd::Open {
         return Some(stop);
-    };
+    }
+    let state = Target::find(pod, Some(container)).and_then(|target| target.state());
+    let Some(end) = state.and_then(|state| state.terminated.as_ref()) else { return Some(stop) };
     let deadline = stop.since + TimeDelta::seconds(stop.grace_seconds.into()) - TOLERANCE;
     let is_late = end.finished_at.as_ref().is_some_and(|at| at.0.as_second() >= deadline.timestamp());
     let is_killed = is_late && end.exit_code == SIGKILL_EXIT && end.reason.as_deref() != Some("OOMKilled");
