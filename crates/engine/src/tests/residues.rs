@@ -154,22 +154,14 @@ impl Shop {
             }
         }
         let since = self.starts[self.starts.len() - 1];
-        let mut outputs = json!({"injectedAt": since, "activeSeconds": 3, "unreadyTargets": 0});
+        let mut outputs = json!({});
         if key.step == "burst" {
             outputs["clients"] = 100.into();
         }
         if self.has_peers {
             outputs["peers"] = "db:5432".into();
         }
-        let observation = if now < since + TimeDelta::seconds(3) {
-            StepObservation::Running { since: Some(since), message: String::new() }
-        } else {
-            StepObservation::Finished(StepResult {
-                outputs: serde_json::from_value(outputs).unwrap(),
-                ..StepResult::default()
-            })
-        };
-        self.world.step_observations.insert(key, observation);
+        self.world.report_fault(key, since..since + TimeDelta::seconds(3), outputs);
     }
 
     /// Runs to the end, and calls a function after each second.

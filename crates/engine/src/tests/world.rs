@@ -470,6 +470,18 @@ impl World {
         self.step_observations.insert(key, StepObservation::Finished(result));
     }
 
+    /// Reports a fault as running until `end`, and then as finished with its outputs.
+    pub fn report_fault(&mut self, key: StepKey, Range { start, end }: Range<DateTime<Utc>>, outputs: Value) {
+        if self.now < end {
+            self.step_observations.insert(key, StepObservation::Running { since: Some(start), message: String::new() });
+        } else {
+            let common =
+                json!({"injectedAt": start, "activeSeconds": (end - start).num_seconds(), "unreadyTargets": 0});
+            let outputs = serde_json::from_value(merge(common, outputs)).unwrap();
+            self.finish_step(key, StepResult { outputs, ..StepResult::default() });
+        }
+    }
+
     /// Checks the start of the reason for which the first cycle did not succeed.
     #[track_caller]
     pub fn check_failure(&self, expected: &str) {

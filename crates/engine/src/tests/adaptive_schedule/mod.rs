@@ -161,20 +161,11 @@ impl Simulation {
             "dead-connections" => (10, None),
             _ => (15, None),
         };
-        let mut outputs = json!({"injectedAt": since, "activeSeconds": seconds, "unreadyTargets": 0});
-        match clients {
-            Some(clients) => outputs["clients"] = (PODS * clients).into(),
-            None => outputs["peers"] = "db:5432".into(),
-        }
-        let observation = if self.world.now < since + TimeDelta::seconds(seconds) {
-            StepObservation::Running { since: Some(since), message: String::new() }
-        } else {
-            StepObservation::Finished(StepResult {
-                outputs: serde_json::from_value(outputs).unwrap(),
-                ..StepResult::default()
-            })
+        let outputs = match clients {
+            Some(clients) => json!({"clients": PODS * clients}),
+            None => json!({"peers": "db:5432"}),
         };
-        self.world.step_observations.insert(key, observation);
+        self.world.report_fault(key, since..since + TimeDelta::seconds(seconds), outputs);
     }
 }
 
