@@ -27,7 +27,9 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
     found.extend(shortfalls(run));
     found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     found.extend(rejected_requests(run));
-    if let Some(lifecycle) = run.incidents.lifecycle.as_deref().filter(|_| run.is_judged()) {
+    if run.is_judged()
+        && let Some(lifecycle) = &run.incidents.lifecycle
+    {
         let gaps = [rules::ignored_sigterm::gap(lifecycle), rules::growing_files::gap(lifecycle)];
         found.extend(gaps.into_iter().flatten().map(|gap| Found::new(gap, Rank::Check)));
     }

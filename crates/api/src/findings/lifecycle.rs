@@ -95,12 +95,15 @@ impl Stop {
 
     /// Returns the time until which a run waits for the end, or `None` if that is known.
     pub fn awaited_until(self) -> Option<DateTime<Utc>> {
+        if self.end != StopEnd::Open {
+            return None;
+        }
         let wait = if self.grace_seconds > Self::MAX_WAIT_SECONDS {
             TimeDelta::seconds(Self::MAX_WAIT_SECONDS.into())
         } else {
             TimeDelta::seconds(self.grace_seconds.into()) + Self::REPORT_TIME
         };
-        self.since.checked_add_signed(wait).filter(|_| self.end == StopEnd::Open)
+        self.since.checked_add_signed(wait)
     }
 }
 

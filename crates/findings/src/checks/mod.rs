@@ -92,7 +92,9 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
         skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: status.name.clone() },
     };
-    if let Some(plan) = run.reader.test().filter(|_| kind == FindingKind::LostRequests) {
+    if kind == FindingKind::LostRequests
+        && let Some(plan) = run.reader.test()
+    {
         replacement::explain(&mut finding, plan, &run.incidents.dependencies, &evidence.failed_requests);
     }
     let is_of_requests = evidence.metric_name().figure().is_some() && kind != FindingKind::Regression;

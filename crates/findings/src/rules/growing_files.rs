@@ -18,7 +18,10 @@ const MIN_QUIET_SECONDS: f64 = 8.0;
 
 pub(super) fn check(run: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     // A cleanup can still start.
-    let files = lifecycle.files.as_ref().filter(|_| run.is_judged() && !run.summary.loads.is_empty())?;
+    if !run.is_judged() || run.summary.loads.is_empty() {
+        return None;
+    }
+    let files = lifecycle.files.as_ref()?;
     let per_second = find_steady_rate(files)?;
     let quiet_change = f64::from(files.quiet_change).abs();
     if files.quiet_seconds >= MIN_QUIET_SECONDS && quiet_change > MAX_QUIET_SHARE * per_second * files.quiet_seconds {

@@ -30,7 +30,10 @@ pub(super) fn explain(run: &Run<'_>, lifecycle: &Lifecycle, incident: &Incident)
     // A queue that grows during an outage would also fill a smaller heap.
     let is_of_outage =
         incident.fault.as_deref().is_some_and(|it| run.fault(it).behavior == Some(FaultBehavior::Outage));
-    describe(lifecycle).filter(|_| incident.kind == IncidentKind::Restart(RestartCause::MemoryLimit) && !is_of_outage)
+    if incident.kind != IncidentKind::Restart(RestartCause::MemoryLimit) || is_of_outage {
+        return None;
+    }
+    describe(lifecycle)
 }
 
 fn describe(lifecycle: &Lifecycle) -> Option<Explanation> {

@@ -28,7 +28,7 @@ pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     let server = server.to_ascii_lowercase();
     let of_server = SETTINGS.iter().find(|(name, _)| server.starts_with(name)).map(|(_, setting)| *setting);
     // Without a name, the port belongs to another container.
-    let setting = of_server.or_else(|| default_setting(lifecycle.runtime).filter(|_| !server.is_empty()));
+    let setting = if server.is_empty() { None } else { of_server.or(default_setting(lifecycle.runtime)) };
     let example = setting.map(|setting| format!(", as with {setting}")).unwrap_or_default();
     Some(Claim {
         subject: "http".into(),

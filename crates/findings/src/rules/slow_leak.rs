@@ -9,9 +9,11 @@ use soak_api::{
 
 pub(super) fn check(run: &Run<'_>) -> Option<Claim> {
     // Until the end, the growth can still become a leak.
-    let mut checks = run.summary.checks.iter().filter(|_| run.is_judged());
+    if !run.is_judged() {
+        return None;
+    }
     let SlowLeak { site, per_hour, hours_to_decide } =
-        checks.find_map(|it| it.evidence.leak.as_ref()?.slow_leak.as_ref())?;
+        run.summary.checks.iter().find_map(|it| it.evidence.leak.as_ref()?.slow_leak.as_ref())?;
     let step = NextStep::RunLonger { hours: *hours_to_decide };
     Some(Claim {
         subject: words::name_site(site),

@@ -62,7 +62,10 @@ pub(super) fn watch(process: &Process, task: &LifecycleTask, results: &Results) 
             }
         }
         if let Some(place) = places.iter_mut().max_by(|one, other| one.gain().total_cmp(&other.gain())) {
-            if let Some(directory) = place.tree.fullest().filter(|_| !place.is_full && place.gain() >= MIN_GAIN) {
+            if !place.is_full
+                && place.gain() >= MIN_GAIN
+                && let Some(directory) = place.tree.fullest()
+            {
                 place.files.directory = name(directory);
                 place.files.bytes_per_file = typical_bytes(directory, started_at);
             }
