@@ -53,7 +53,7 @@ spec:
           pod: {image: "localhost/etcd-ledger:1", args: [verify, *endpoints, *ledger, --compare-members, --delete-verified], template: *with-ledger}
   criteria:
     checks:
-      # On one node, the clients, the proxies and all members share the processors. With a node for each member, require 500.
+      # On one node, the clients, the proxies and all members share the CPUs. With a node for each member, require 500.
       - {name: peak-rate, metric: steps.peak.outputs.writesPerSecond, statistic: Min, min: 250}
       - {name: write-p50, metric: loads.writes.latency, statistic: P50, max: 50ms}
       - {name: write-p99, metric: loads.writes.latency, statistic: P99, max: 500ms}

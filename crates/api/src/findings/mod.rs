@@ -88,7 +88,7 @@ pub enum FindingKind {
     AlertFired,
     /// A step or a phase has failed.
     StepFailed,
-    /// Gap that prevents a success: other programs took the processors while the pods were slow.
+    /// Gap that prevents a success: other programs took the CPU while the pods were slow.
     BusyNode,
     /// Gap that prevents a success: a required load, fault or monitor didn't work.
     Incomplete,

@@ -33,7 +33,7 @@ const IDLE_CORES: f64 = 1.1;
 /// Options of the benchmarks with generated soaks.
 #[derive(Clone, Copy, clap::Args)]
 pub struct Settings {
-    /// Maximum number of soaks at the same time in `bugs`, `incidents`, `release` and `first-soak --faults`. The next one also waits for idle processors.
+    /// Maximum number of soaks at the same time in `bugs`, `incidents`, `release` and `first-soak --faults`. The next one also waits for idle CPU.
     #[arg(long, default_value = "3")]
     at_once: NonZeroUsize,
     /// Use the operator of the released image in `bugs`, `incidents`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
