@@ -11,7 +11,7 @@ use crate::{
     words::{counted, whole_seconds},
 };
 use soak_api::{
-    RequestFigure,
+    Reason, RequestFigure,
     checkpoint::{CheckResult, Evidence, Outcome, OutputValue, SmallestLeak, StepState},
     findings::{FaultBehavior, Finding, FindingKind},
     format,
@@ -340,7 +340,12 @@ impl<'a> Table<'a> {
             _ => has_row(name) || has_row(NETWORK) && is_of_network(name),
         };
         let names: Vec<&str> = self.plan.faults.iter().map(String::as_str).filter(|name| !is_shown(name)).collect();
-        let result = format!("the test ended before: {}", names.join(", "));
+        let is_broken_by_reset = self.steps("reset").iter().any(|step| step.reason == Reason::NotRecovered);
+        let result = if names == [OUTAGE] && is_broken_by_reset {
+            "outage, because the service didn't recover from the reset".to_owned()
+        } else {
+            format!("the test ended before: {}", names.join(", "))
+        };
         (self.is_final() && !names.is_empty())
             .then(|| part(&counted(names.len() as u64, "fault"), Mark::Skipped, result))
     }

@@ -117,6 +117,19 @@ fn part_with_warning_is_not_ok() {
 }
 
 #[test]
+fn outage_that_would_repeat_finding_of_reset_names_that_reason() {
+    let mut records = read("success");
+    records.summary.as_mut().unwrap().test.as_mut().unwrap().faults.push("outage".into());
+    let skipped = |records: &RunRecords| transcript(records).into_iter().find(|line| line.contains("1 fault")).unwrap();
+    assert!(skipped(&records).ends_with("the test ended before: outage"));
+    let steps = records.cycles.iter_mut().flat_map(|cycle| &mut cycle.phases).flat_map(|phase| &mut phase.steps);
+    for reset in steps.filter(|step| step.name == "reset") {
+        reset.reason = soak_api::Reason::NotRecovered;
+    }
+    assert!(skipped(&records).ends_with("outage, because the service didn't recover from the reset"));
+}
+
+#[test]
 fn slow_leak_and_slow_start_mark_their_parts() {
     use soak_api::findings::FindingKind::{SlowLeak, SlowStart};
     let mut records = read("success");
