@@ -435,7 +435,8 @@ impl InjectionReconciler<'_> {
     ///
     /// # Errors
     ///
-    /// Returns an error if the API server does not confirm the deletion.
+    /// Returns an error if the API server does not confirm the deletion. After a conflict, the driver reads whether the injection was
+    /// replaced, and otherwise tries again.
     async fn delete_injection(&self) -> Result<(), ReconcileError> {
         let namespace = self.injection.namespace().unwrap_or_default();
         let api: Api<FailureInjection> = Api::namespaced(self.ctx.controller.client.clone(), &namespace);
@@ -445,7 +446,7 @@ impl InjectionReconciler<'_> {
         };
         match api.delete(&self.injection.name_any(), &parameters).await {
             Ok(_) => Ok(()),
-            Err(kube::Error::Api(status)) if [404, 409].contains(&status.code) => Ok(()),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
             Err(error) => Err(api_error(error)),
         }
     }

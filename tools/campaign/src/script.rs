@@ -153,6 +153,9 @@ const EVENTS: u32 = 200;
 const LASTING_INJECTIONS: [&str; 9] =
     ["patch", "scale", "restore", "external", "policy", "toxic", "off", "foreign", "cordon"];
 
+/// Deletions after a time to live. No later event makes the operator repeat them, so it must do that by itself.
+const EXPIRIES: [&str; 2] = ["DELETE failureinjections remove", "DELETE soakruns short"];
+
 const ERROR_CODES: [u16; 4] = [429, 500, 503, 504];
 
 impl Script {
@@ -198,11 +201,14 @@ impl Script {
         match self.scenario {
             "crash-before" => self.spread(rng, 5, |_| WriteFault::KillBefore),
             "crash-after" => self.spread(rng, 5, |_| WriteFault::KillAfter),
-            "refused" => self.spread(rng, 20, |rng| match rng.u32(..5) {
-                0 => WriteFault::Reset,
-                1 => WriteFault::Refuse(409),
-                _ => WriteFault::Refuse(ERROR_CODES[rng.usize(..4)]),
-            }),
+            "refused" => {
+                self.spread(rng, 20, |rng| match rng.u32(..5) {
+                    0 => WriteFault::Reset,
+                    1 => WriteFault::Refuse(409),
+                    _ => WriteFault::Refuse(ERROR_CODES[rng.usize(..4)]),
+                });
+                self.writes.extend(EXPIRIES.map(|key| (Trigger::Key(key.into()), WriteFault::Refuse(409))));
+            }
             "ambiguous" => self.spread(rng, 20, |rng| match rng.u32(..2) {
                 0 => WriteFault::CommitAndReset,
                 _ => WriteFault::CommitAndRefuse(ERROR_CODES[rng.usize(1..4)]),
