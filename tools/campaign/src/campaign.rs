@@ -7,12 +7,13 @@ use std::{
     time::Instant,
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::{RwLock, Semaphore};
 
 use crate::{
+    checker::Violation,
     script::{Script, Trigger, WriteFault},
     session::{self, Outcome, Setup},
 };
@@ -74,6 +75,8 @@ pub struct Statistics {
     faults: BTreeMap<String, u64>,
     requests: usize,
     violations: usize,
+    /// First violation of each failed session, and each disabled guard that no session detected.
+    failures: Vec<String>,
     injected: usize,
     left: usize,
     guards: usize,
@@ -84,6 +87,9 @@ impl Statistics {
     fn add(&mut self, outcome: &Outcome) {
         self.requests += outcome.requests;
         self.violations += outcome.violations.len();
+        if let Some(Violation { rule, message }) = outcome.violations.first() {
+            self.failures.push(format!("{} {}: {rule}: {message}", outcome.scenario, outcome.seed));
+        }
         self.injected += outcome.injected;
         self.left += outcome.left;
         for (kind, count) in &outcome.faults {
@@ -104,9 +110,23 @@ impl Statistics {
         all.filter(|target| !self.crashed.contains(target)).collect()
     }
 
-    /// Returns whether the campaign succeeded.
-    pub const fn succeeded(&self) -> bool {
-        self.violations == 0 && self.detected_guards == self.guards
+    fn add_guard(&mut self, guard: &str, is_detected: bool) {
+        self.guards += 1;
+        if is_detected {
+            self.detected_guards += 1;
+        } else {
+            self.failures.push(format!("no session detected that {guard} is disabled"));
+        }
+    }
+
+    /// Checks that the campaign succeeded.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error that names each failure, because a CI system may keep only the end of the output.
+    pub fn check(&self) -> Result<()> {
+        ensure!(self.failures.is_empty(), "the campaign failed:\n  {}", self.failures.join("\n  "));
+        Ok(())
     }
 
     /// Returns the last line of a campaign's output.
@@ -304,12 +324,7 @@ async fn check_guards(runner: &Runner) -> Result<()> {
     }
     while let Some(guard) = tasks.join_next().await {
         let (guard, detected) = guard.context("a guard's sessions panicked")??;
-        if !detected {
-            eprintln!("   the campaign did not detect that {guard} is disabled");
-        }
-        let mut statistics = runner.statistics.lock();
-        statistics.guards += 1;
-        statistics.detected_guards += usize::from(detected);
+        runner.statistics.lock().add_guard(guard, detected);
     }
     Ok(())
 }
@@ -349,7 +364,21 @@ mod tests {
         statistics.crashed.extend([("a".to_owned(), false), ("a".to_owned(), true), ("b".to_owned(), true)]);
         assert_eq!(statistics.covered(), 1);
         assert_eq!(statistics.missing(), [("b".to_owned(), false)]);
-        statistics.guards = 1;
-        assert!(!statistics.succeeded(), "a disabled guard was not detected");
+    }
+
+    #[test]
+    fn error_names_each_failed_session_and_undetected_guard() {
+        let outcome = |seed, violations| Outcome { seed, scenario: "refused", violations, ..Outcome::default() };
+        let mut statistics = Statistics::default();
+        statistics.add(&outcome(1, Vec::new()));
+        statistics.add_guard("uid-check", true);
+        statistics.check().unwrap();
+
+        statistics.add(&outcome(2, vec![Violation { rule: "L1", message: "run a did not finish".into() }]));
+        statistics.add_guard("read-back", false);
+        assert_eq!(
+            statistics.check().unwrap_err().to_string(),
+            "the campaign failed:\n  refused 2: L1: run a did not finish\n  no session detected that read-back is disabled"
+        );
     }
 }

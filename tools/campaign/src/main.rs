@@ -74,6 +74,5 @@ fn main() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let statistics = runtime.block_on(campaign::run(setup, &arguments.campaign))?;
     println!("{}", statistics.to_json());
-    ensure!(statistics.succeeded(), "a rule was violated, or a disabled guard was not detected");
-    Ok(())
+    statistics.check()
 }

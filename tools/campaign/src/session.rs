@@ -80,7 +80,7 @@ pub struct Setup {
 }
 
 /// Result of a session.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Outcome {
     /// Seed of the script.
     pub seed: u64,
