@@ -219,8 +219,8 @@ async fn list_all<K: Clone + Debug + DeserializeOwned>(
 }
 
 /// Treats a list that can't be read as empty. A troubled server must not change the plan, so its errors remain.
-fn unless_transient<K>(failure: ApiFailure) -> Result<Vec<K>, ApiFailure> {
-    if failure.class.is_transient() { Err(failure) } else { Ok(Vec::new()) }
+fn unless_transient<T: Default>(failure: ApiFailure) -> Result<T, ApiFailure> {
+    if failure.class.is_transient() { Err(failure) } else { Ok(T::default()) }
 }
 
 fn describe_response(error: kube::Error) -> String {
