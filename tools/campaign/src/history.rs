@@ -1,6 +1,6 @@
 //! History of a session: requests of the operator, and versions of objects.
 
-use std::{collections::BTreeMap, time::Instant};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
@@ -108,12 +108,14 @@ pub struct History {
 pub struct Recorder {
     started_at: Instant,
     history: Mutex<History>,
+    /// Newest version of each object, by its UID. A session reads them many times per second, and copies would slow down the proxies.
+    newest: Mutex<BTreeMap<String, Arc<Version>>>,
 }
 
 impl Default for Recorder {
     fn default() -> Self {
         let history = History { started_at: Some(Utc::now()), ..History::default() };
-        Self { started_at: Instant::now(), history: Mutex::new(history) }
+        Self { started_at: Instant::now(), history: Mutex::new(history), newest: Mutex::default() }
     }
 }
 
@@ -130,7 +132,16 @@ impl Recorder {
 
     /// Records a version of an object.
     pub fn version(&self, version: Version) {
-        self.history.lock().versions.push(version);
+        self.history.lock().versions.push(version.clone());
+        let mut newest = self.newest.lock();
+        if newest.get(version.uid()).is_none_or(|known| known.revision() <= version.revision()) {
+            newest.insert(version.uid().to_owned(), Arc::new(version));
+        }
+    }
+
+    /// Returns the newest version of each object of a resource.
+    pub fn newest(&self, resource: &str) -> Vec<Arc<Version>> {
+        self.newest.lock().values().filter(|version| version.resource == resource).cloned().collect()
     }
 
     /// Records that versions can be missing.
@@ -185,11 +196,6 @@ impl History {
         objects
     }
 
-    /// Returns the newest version of each object of a resource.
-    pub fn newest(&self, resource: &str) -> Vec<Version> {
-        self.objects(resource).into_iter().filter_map(|object| object.last().map(|it| (*it).clone())).collect()
-    }
-
     /// Returns the first version of each object of a resource.
     pub fn first_versions<'a>(&'a self, resource: &'a str) -> impl Iterator<Item = &'a Version> {
         let mut seen = std::collections::BTreeSet::new();
@@ -197,5 +203,21 @@ impl History {
             .iter()
             .filter(move |version| version.resource == resource)
             .filter(move |version| seen.insert(version.uid().to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn newest_version_has_highest_revision_of_its_object() {
+        let recorder = Recorder::default();
+        for (resource, uid, revision) in [("pods", "a", 5), ("pods", "a", 3), ("pods", "b", 4), ("nodes", "c", 6)] {
+            let object = json!({"metadata": {"uid": uid, "resourceVersion": revision.to_string()}});
+            recorder.version(Version { at: 0, resource, deleted: false, object });
+        }
+        let revisions: Vec<u64> = recorder.newest("pods").iter().map(|version| version.revision()).collect();
+        assert_eq!(revisions, [5, 4]);
     }
 }

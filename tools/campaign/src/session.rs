@@ -13,7 +13,7 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
     sync::mpsc::UnboundedReceiver,
-    task::JoinSet,
+    task::{JoinSet, block_in_place},
 };
 
 use crate::{
@@ -171,7 +171,8 @@ pub async fn run(setup: &Setup, script: Script) -> Result<Outcome> {
         injections: &injections,
     };
     let outcome = state.recorder.with(|history| {
-        violations.extend(checker::check(history, &session));
+        // The proxies of other sessions need this thread in the meantime.
+        violations.extend(block_in_place(|| checker::check(history, &session)));
         if setup.keep || !violations.is_empty() {
             let _ = fs::write(directory.join("history.jsonl"), history.dump());
         }
@@ -358,11 +359,11 @@ async fn inject_environment_faults(
 
 fn all_finished(state: &SessionState, runs: usize, injections: usize) -> bool {
     let newest = user::newest(state);
-    if newest.len() < runs || !newest.iter().all(user::has_finished) {
+    if newest.len() < runs || !newest.iter().all(|run| user::has_finished(run)) {
         return false;
     }
-    let newest = state.recorder.with(|history| history.newest("failureinjections"));
-    newest.len() >= injections && newest.iter().all(user::injection_has_finished)
+    let newest = state.recorder.newest("failureinjections");
+    newest.len() >= injections && newest.iter().all(|injection| user::injection_has_finished(injection))
 }
 
 /// Checks L3 for the whole namespace: it is deleted without help.

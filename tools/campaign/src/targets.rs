@@ -204,7 +204,7 @@ fn is_deleted(code: u16) -> bool {
 impl Sandbox {
     /// Changes injections and their targets as other clients would, depending on their names.
     pub(crate) async fn change_injections(&self, state: &SessionState) -> Result<()> {
-        for injection in state.recorder.with(|history| history.newest("failureinjections")) {
+        for injection in state.recorder.newest("failureinjections") {
             let status = &injection.object["status"];
             if injection.deleted || status["phase"] != "Injected" {
                 continue;

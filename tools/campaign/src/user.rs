@@ -256,8 +256,8 @@ impl Sandbox {
 }
 
 /// Returns the newest version of each run.
-pub fn newest(state: &SessionState) -> Vec<Version> {
-    state.recorder.with(|history| history.newest("soakruns"))
+pub fn newest(state: &SessionState) -> Vec<Arc<Version>> {
+    state.recorder.newest("soakruns")
 }
 
 /// Returns whether an injection has finished.
@@ -280,7 +280,7 @@ pub fn has_finished(run: &Version) -> bool {
 fn have_others_finished(state: &SessionState) -> bool {
     let newest = newest(state);
     newest.len() >= workload::runs("", false).len()
-        && newest.iter().filter(|run| run.name() != DENIED).all(has_finished)
+        && newest.iter().filter(|run| run.name() != DENIED).all(|run| has_finished(run))
 }
 
 fn steps<'a>(status: &'a Value, name: &'a str) -> impl Iterator<Item = &'a Value> {

@@ -59,9 +59,9 @@ async fn list(server: &ApiClient, path: &str, resource: &'static str, state: &Se
         present.insert(names::text(&item["metadata"]["uid"]).to_owned());
         record(resource, "ADDED", item.clone(), state);
     }
-    for known in state.recorder.with(|history| history.newest(resource)) {
+    for known in state.recorder.newest(resource) {
         if !known.deleted && !present.contains(known.uid()) {
-            record(resource, "DELETED", known.object, state);
+            record(resource, "DELETED", known.object.clone(), state);
         }
     }
     Ok(names::text(&list["metadata"]["resourceVersion"]).to_owned())
