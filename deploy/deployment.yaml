@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
   annotations:
     # The next upgrade compares its values with these lists.
@@ -28,7 +28,7 @@ spec:
       labels:
         app.kubernetes.io/name: soak-operator
         app.kubernetes.io/instance: soak-operator
-        app.kubernetes.io/version: "0.5.0"
+        app.kubernetes.io/version: "0.6.0"
         app.kubernetes.io/part-of: soak-operator
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -42,7 +42,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: operator
-          image: "localhost/soak-operator:0.5.0"
+          image: "localhost/soak-operator:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
             - --log-format=json

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 spec:
   podSelector:

@@ -10,7 +10,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   # The provenance of a run contains the versions of the custom kinds that the run uses.
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   # patch and update set the finalizer, and spec.abort when the operator is uninstalled. delete removes finished objects
@@ -76,7 +76,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   # Steps and faults are executed as the service account of the run. get shows whether that account exists.
@@ -102,7 +102,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   - apiGroups: [soak.dev]
@@ -123,7 +123,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   - apiGroups: [soak.dev]
@@ -142,7 +142,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   - apiGroups: [soak.dev]
@@ -167,7 +167,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -184,7 +184,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -203,7 +203,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 rules:
   # Leader lease. RBAC can't restrict the creation of objects by name.
@@ -229,7 +229,7 @@ metadata:
   labels:
     app.kubernetes.io/name: soak-operator
     app.kubernetes.io/instance: soak-operator
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/part-of: soak-operator
 roleRef:
   apiGroup: rbac.authorization.k8s.io
