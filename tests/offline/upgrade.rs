@@ -8,13 +8,27 @@ use soak_api::{SoakRun, checkpoint::RunPhase};
 use soak_fixtures::release::Release;
 use soak_plan::{Observations, Plan};
 
+fn parse_run(yaml: &str) -> SoakRun {
+    let run: Value = serde_yaml_ng::from_str(yaml).unwrap();
+    serde_json::from_value(run.pointer("/items/0").unwrap_or(&run).clone()).unwrap()
+}
+
+/// Returns the active run of a release with the spec that it executes. That of a test is in a ConfigMap.
+fn active_run(release: &Release) -> SoakRun {
+    let mut run = parse_run(&release.read("active/soakrun.yaml"));
+    if run.spec.test.is_some() {
+        let objects = release.objects_in(&["active"]);
+        let spec = objects.iter().find_map(|it| it["data"]["spec.json"].as_str()).unwrap();
+        run.spec = serde_json::from_str(spec).unwrap();
+    }
+    run
+}
+
 #[test]
 fn active_runs_of_earlier_versions_continue() {
     let builds = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/offline/upgrade")).unwrap();
-    let releases = Release::all().into_iter().map(|release| release.path("active/soakrun.yaml"));
-    for file in builds.map(|file| file.unwrap().path()).chain(releases) {
-        let run: Value = serde_yaml_ng::from_str(&fs::read_to_string(file).unwrap()).unwrap();
-        let run: SoakRun = serde_json::from_value(run.pointer("/items/0").unwrap_or(&run).clone()).unwrap();
+    let builds = builds.map(|file| parse_run(&fs::read_to_string(file.unwrap().path()).unwrap()));
+    for run in builds.chain(Release::all().iter().map(active_run)) {
         let (plan, before) = (Plan::parse(&run.spec).unwrap(), run.status.as_ref().unwrap());
         assert_eq!(before.checkpoint_error, None, "new fields of the state need `serde(default)`");
         assert_eq!(
@@ -51,8 +65,8 @@ fn set_defaults(schema: &Value, value: &mut Value) {
 fn defaults_of_schema_keep_digests_of_stored_runs() {
     let schema = soak_manifests::crds()[0]["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
     let objects = Release::all().into_iter().flat_map(|release| release.objects());
-    let runs: Vec<Value> =
-        objects.filter(|it| it["kind"] == "SoakRun" && it["spec"]["templateRef"].is_null()).collect();
+    let has_own_spec = |run: &Value| run["spec"]["templateRef"].is_null() && run["spec"]["test"].is_null();
+    let runs: Vec<Value> = objects.filter(|it| it["kind"] == "SoakRun" && has_own_spec(it)).collect();
     assert!(runs.iter().any(|run| run["spec"]["phases"][0]["steps"][0]["load"].is_object()));
     for mut run in runs {
         set_defaults(&schema, &mut run);

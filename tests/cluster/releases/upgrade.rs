@@ -3,6 +3,7 @@
 use std::{fs, process::Command};
 
 use regex::Regex;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
@@ -121,6 +122,51 @@ async fn manifests_of_format_6_are_valid_and_their_roles_are_enough() {
     }
 }
 
+#[tokio::test]
+async fn finished_test_of_format_7_keeps_its_report_and_its_schedule_starts_next_one() {
+    let release = Release::named("2c2fceb");
+    let cluster = ControlPlane::start(&release, &release.objects_in(&["finished"])).await;
+    check_report_of("nightly-manual-0c26", "finished", &cluster, &release, 0);
+    assert_eq!(stdout(cluster.plugin(&["history", "nightly"])), release.read("finished/history.txt"));
+    apply_accounts(&cluster, &release);
+    let manifest = release.path("manifests/schedule.yaml").display().to_string();
+    cluster.kubectl(&["apply", "--validate=strict", "--filename", &manifest]);
+    let _operator = cluster.start_operator_after_upgrade("127.0.0.1:0");
+    check_ready(&cluster, "soakschedules", "nightly", r#"{"spec": {"failedRunsHistoryLimit": 4}}"#).await;
+    stdout(cluster.plugin(&["trigger", "nightly", "--name", "next"]));
+}
+
+#[tokio::test]
+async fn test_of_format_7_that_plugin_has_planned_keeps_its_warning() {
+    let release = Release::named("2c2fceb");
+    let cluster = ControlPlane::start(&release, &release.objects_in(&["warning"])).await;
+    check_report_of("app-z3xxd", "warning", &cluster, &release, 0);
+    let report = fs::read_to_string(cluster.directory.join("report/summary.json")).unwrap();
+    assert!(report.contains("ignored-sigterm/sh"), "{report}");
+}
+
+#[tokio::test]
+async fn active_test_of_format_7_is_aborted_after_upgrade() {
+    let release = Release::named("2c2fceb");
+    let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
+    apply_accounts(&cluster, &release);
+    let manifest = release.path("manifests/active.yaml").display().to_string();
+    stdout(cluster.plugin(&["validate", &manifest]));
+    cluster.kubectl(&["apply", "--validate=strict", "--filename", &manifest]);
+    check_abort(&cluster, "active").await;
+}
+
+/// Creates the roles of the chart of a release, and its accounts in the namespace.
+fn apply_accounts(cluster: &ControlPlane, release: &Release) {
+    let objects = release.read("manifests/roles.yaml");
+    let objects = serde_yaml_ng::Deserializer::from_str(&objects).map(|it| Value::deserialize(it).unwrap());
+    let is_needed = |it: &Value| it["kind"] == "ClusterRole" || it["metadata"]["namespace"] == cluster.namespace.name;
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": objects.filter(is_needed).collect::<Vec<_>>()});
+    let file = cluster.directory.join("accounts.json");
+    fs::write(&file, list.to_string()).unwrap();
+    cluster.kubectl(&["apply", "--filename", file.to_str().unwrap()]);
+}
+
 async fn check_abort(cluster: &ControlPlane, run: &str) {
     let mut operator = cluster.operator("127.0.0.1:0");
     operator.arg("--helper-image=localhost/helper:1");
@@ -218,21 +264,21 @@ async fn check_active_run(cluster: &ControlPlane) {
 }
 
 async fn check_schedule_and_template(cluster: &ControlPlane) {
-    // The stored conditions are already true. Only a new generation shows that the operator works with the objects.
-    for (plural, name, patch) in [
-        ("soaktemplates", "nap", r#"{"spec": {"runSpec": {"cycles": 2}}}"#),
-        ("soakschedules", "yearly", r#"{"spec": {"failedRunsHistoryLimit": 4}}"#),
-    ] {
-        cluster.kubectl(&["patch", plural, name, "--type=merge", "--patch", patch]);
-        let ready = wait_for(&format!("a new condition Ready of {name}"), || async {
-            let object = cluster.get(API, plural, name).await?;
-            let ready = object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == "Ready")?;
-            let is_current = ready["observedGeneration"] == object["metadata"]["generation"];
-            (is_current && ready["status"] != "Unknown").then(|| ready.clone())
-        })
-        .await;
-        assert_eq!(ready["status"], "True", "{name}: {ready}");
-    }
+    check_ready(cluster, "soaktemplates", "nap", r#"{"spec": {"runSpec": {"cycles": 2}}}"#).await;
+    check_ready(cluster, "soakschedules", "yearly", r#"{"spec": {"failedRunsHistoryLimit": 4}}"#).await;
+}
+
+/// The stored conditions are already true. Only a new generation shows that the operator works with an object.
+async fn check_ready(cluster: &ControlPlane, plural: &str, name: &str, patch: &str) {
+    cluster.kubectl(&["patch", plural, name, "--type=merge", "--patch", patch]);
+    let ready = wait_for(&format!("a new condition Ready of {name}"), || async {
+        let object = cluster.get(API, plural, name).await?;
+        let ready = object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == "Ready")?;
+        let is_current = ready["observedGeneration"] == object["metadata"]["generation"];
+        (is_current && ready["status"] != "Unknown").then(|| ready.clone())
+    })
+    .await;
+    assert_eq!(ready["status"], "True", "{name}: {ready}");
 }
 
 fn check_report(cluster: &ControlPlane, release: &Release, exit_code: i32) {
@@ -244,7 +290,7 @@ fn check_report_of(run: &str, released: &str, cluster: &ControlPlane, release: &
     let directory = cluster.directory.join("report");
     let output = cluster.plugin(&["report", run, "--exit-code", "--output", directory.to_str().unwrap()]);
     let messages = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.code() == Some(exit_code) && !messages.contains("warning"), "{messages}");
+    assert!(output.status.code() == Some(exit_code) && !messages.contains("warning:"), "{messages}");
     let read = |file: &str| fs::read_to_string(directory.join(file)).unwrap();
     let compare = |file: &str, current: String, parse: fn(&str) -> Value| {
         let path = format!("{released}/{file}");
