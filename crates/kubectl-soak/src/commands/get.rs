@@ -74,9 +74,13 @@ pub async fn watch_list(cluster: &Cluster, selector: &str, all_namespaces: bool)
     let (store, config) = (writer.as_reader(), watcher::Config::default().labels(selector));
     let mut events = pin!(watcher(api, config).default_backoff().reflect(writer));
     let (screen, mut versions, mut printed) = (Screen::open()?, HashMap::new(), HashMap::new());
+    let mut errors = super::watch_errors::WatchErrors::new("the runs".into(), "this command again".into());
     loop {
-        if let Ok(Some(Err(error))) = tokio::time::timeout(wait::REFRESH_INTERVAL, events.next()).await {
-            warn(format_args!("warning: failed to watch the runs; retrying: {error}"));
+        match tokio::time::timeout(wait::REFRESH_INTERVAL, events.next()).await {
+            Ok(Some(Err(error))) => errors.record(&error)?,
+            // Each attempt to list the runs starts with this event.
+            Ok(Some(Ok(watcher::Event::Init)) | None) | Err(_) => {}
+            Ok(Some(Ok(_))) => errors.clear(),
         }
         let runs = store.state();
         if let Some(screen) = &screen {

@@ -139,6 +139,7 @@ fn finished_sections(run: &SoakRun) -> Vec<(u32, RecordPart)> {
 /// Prints the logs of a run until it has finished. Short steps can end before their pod is read, so their logs come from the records.
 async fn follow(cluster: &Cluster, run: &SoakRun, options: &LogOptions) -> Result<(), CliError> {
     let mut runs = pin!(cluster.watch_run(&options.run));
+    let mut errors = super::wait::watch_errors(cluster, &options.run);
     let mut lines = stream::SelectAll::<BoxStream<'static, (StepPod, Result<String, String>)>>::new();
     let mut sections: HashSet<_> = finished_sections(run).into_iter().collect();
     let (mut opened, mut sources, mut has_ended) = (HashSet::new(), HashMap::new(), false);
@@ -159,7 +160,7 @@ async fn follow(cluster: &Cluster, run: &SoakRun, options: &LogOptions) -> Resul
         let run = match found {
             Some(Ok(Some(run))) => run,
             Some(Err(error)) => {
-                warn(format_args!("warning: failed to watch the run; retrying: {error}"));
+                errors.record(&error)?;
                 continue;
             }
             Some(Ok(None)) | None => {
@@ -167,6 +168,7 @@ async fn follow(cluster: &Cluster, run: &SoakRun, options: &LogOptions) -> Resul
                 continue;
             }
         };
+        errors.clear();
         for (_, part) in finished_sections(&run).into_iter().filter(|section| sections.insert(*section)) {
             match cluster.read_section(&run, part).await {
                 Ok(record) => record.map_or(Ok(()), |record| print_missed(&record, options, &mut sources))?,

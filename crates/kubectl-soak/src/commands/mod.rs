@@ -31,6 +31,7 @@ mod test;
 mod transcript;
 pub(crate) mod validate;
 mod wait;
+mod watch_errors;
 
 use std::{path::PathBuf, process::ExitCode};
 

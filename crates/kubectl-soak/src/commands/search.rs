@@ -25,7 +25,7 @@ use crate::{
     cluster::Cluster,
     error::CliError,
     input::manifest,
-    output::print::{DataFormat, print, print_data, warn},
+    output::print::{DataFormat, print, print_data},
     report,
 };
 use soak_api::{
@@ -259,6 +259,8 @@ pub(super) async fn wait(
 async fn follow(cluster: &Cluster, search: &mut SoakSearch) -> Result<(), CliError> {
     let (name, mut printed) = (search.name_any(), String::new());
     let mut versions = pin!(watcher::watch_object(cluster.api::<SoakSearch>(), &name).default_backoff());
+    let command = format!("kubectl soak wait search/{name} -n {}", cluster.namespace());
+    let mut errors = super::watch_errors::WatchErrors::new(format!("the search {name}"), command);
     loop {
         let status = search.status.clone().unwrap_or_default();
         let line = progress(&status);
@@ -270,9 +272,12 @@ async fn follow(cluster: &Cluster, search: &mut SoakSearch) -> Result<(), CliErr
             return Ok(());
         }
         match versions.next().await {
-            Some(Ok(Some(changed))) => *search = changed,
+            Some(Ok(Some(changed))) => {
+                *search = changed;
+                errors.clear();
+            }
             Some(Ok(None)) | None => return Err(cluster.not_found(PLURAL, &name).into()),
-            Some(Err(error)) => warn(format_args!("warning: failed to watch the search; retrying: {error}")),
+            Some(Err(error)) => errors.record(&error)?,
         }
     }
 }

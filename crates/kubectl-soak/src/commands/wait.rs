@@ -4,19 +4,18 @@ use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use chrono::Utc;
 use futures::StreamExt;
-use kube::runtime::watcher;
-use tokio::time::Instant;
 
 use super::{
     delays::Delays,
     news::News,
     transcript::{self, Transcript},
+    watch_errors::WatchErrors,
 };
 use crate::{
     cluster::Cluster,
     error::CliError,
     output::{
-        print::{print, warn, warn_styled},
+        print::{print, warn_styled},
         progress,
     },
 };
@@ -27,8 +26,6 @@ use soak_api::{
 
 /// Time after which the caller is called again although the run has not changed, because remaining times have.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
-/// Time for which the command waits for new credentials. In a pipeline, none will come.
-const LOGIN_TIME: Duration = Duration::from_mins(2);
 
 /// Waits until a run has finished, and returns it. Its progress goes to standard output, and faults and findings go to standard error.
 pub(super) async fn wait(
@@ -77,25 +74,16 @@ pub async fn follow(
     // The watch below retries all errors, also those of a wrong name or missing permissions.
     let mut run = cluster.get_run(name).await?;
     let mut runs = pin!(cluster.watch_run(name));
-    let mut rejected_since = None;
+    let mut errors = watch_errors(cluster, name);
     loop {
         match tokio::time::timeout(REFRESH_INTERVAL, runs.next()).await {
-            Ok(Some(Ok(Some(changed)))) => (run, rejected_since) = (changed, None),
-            Ok(Some(Err(error))) if is_unauthorized(&error) => {
-                if rejected_since.is_none() {
-                    warn(format_args!("warning: the cluster rejects your credentials; to continue, log in again"));
-                }
-                if rejected_since.get_or_insert_with(Instant::now).elapsed() > LOGIN_TIME {
-                    return Err(CliError::NotReady {
-                        problem: format!("your credentials have expired, and the run {name} continues"),
-                        fix: format!("log in again, and then use kubectl soak wait {name} -n {}", cluster.namespace()),
-                    });
-                }
-                continue;
+            Ok(Some(Ok(Some(changed)))) => {
+                run = changed;
+                errors.clear();
             }
             Ok(Some(Ok(None)) | None) => return Err(cluster.not_found("soakruns", name).into()),
             Ok(Some(Err(error))) => {
-                warn(format_args!("warning: failed to watch the run; retrying: {error}"));
+                errors.record(&error)?;
                 continue;
             }
             Err(_) => {}
@@ -112,15 +100,9 @@ pub async fn follow(
     }
 }
 
-fn is_unauthorized(error: &watcher::Error) -> bool {
-    use watcher::Error::{InitialListFailed, WatchError, WatchFailed, WatchStartFailed};
-    match error {
-        InitialListFailed(kube::Error::Api(status))
-        | WatchStartFailed(kube::Error::Api(status))
-        | WatchFailed(kube::Error::Api(status))
-        | WatchError(status) => status.code == 401,
-        _ => false,
-    }
+/// Returns the errors of the watch of a run.
+pub(super) fn watch_errors(cluster: &Cluster, name: &str) -> WatchErrors {
+    WatchErrors::new(format!("the run {name}"), format!("kubectl soak wait {name} -n {}", cluster.namespace()))
 }
 
 /// Describes the progress of a run in one line.
