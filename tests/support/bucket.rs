@@ -101,7 +101,6 @@ impl Bucket {
             .arg(self.directory.join("side"))
             .arg(self.directory.join("data"))
             .stdout(Stdio::null())
-            .stderr(Stdio::null())
             .spawn()
             .unwrap();
         *self.server.lock() = Some(child);

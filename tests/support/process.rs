@@ -2,12 +2,22 @@
 
 use std::{
     env,
+    fs::{self, File},
     net::TcpListener,
+    path::{Path, PathBuf},
     process::{Child, Command},
+    thread,
 };
 
-/// Process that is killed when it is dropped.
-pub struct Server(Child);
+/// Number of lines that a failed test shows of the output of each server.
+const SHOWN_LINES: usize = 30;
+
+/// Process that is killed when it is dropped. If the test has failed, it shows the end of the output.
+pub struct Server {
+    process: Child,
+    name: String,
+    log: PathBuf,
+}
 
 impl Server {
     /// Starts the program that a variable names.
@@ -18,14 +28,24 @@ impl Server {
 
     /// Starts any command.
     pub fn spawn(command: &mut Command) -> Self {
-        Self(command.spawn().unwrap())
+        let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("server-{:016x}.log", fastrand::u64(..)));
+        let file = File::create(&log).unwrap();
+        let process = command.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap();
+        Self { process, name: command.get_program().display().to_string(), log }
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        if thread::panicking() {
+            let output = fs::read_to_string(&self.log).unwrap_or_default();
+            let lines: Vec<&str> = output.lines().collect();
+            let end = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n");
+            println!("{} with the exit status {:?} has printed:\n{end}", self.name, self.process.try_wait());
+        }
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+        let _ = fs::remove_file(&self.log);
     }
 }
 

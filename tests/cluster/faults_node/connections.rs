@@ -3,8 +3,10 @@
 //! PostgreSQL is behind the IPv4 address of a Service. Redis has an IPv6 address, and the port on which the target listens too.
 
 use std::{
-    env, fs,
+    env,
+    fs::{self, File},
     io::{self, Read},
+    os::{fd::AsRawFd, unix::fs::MetadataExt},
     process::{Child, Command, Stdio},
 };
 
@@ -24,19 +26,21 @@ use soak_api::{FailureInjectionStatus, Reason, status::injection::InjectionPhase
 const POSTGRES: &str = "export PATH=$PATH:/usr/lib/postgresql/15/bin; initdb -D /tmp/data -A trust --no-sync \
     && echo 'host all all all trust' >>/tmp/data/pg_hba.conf && exec postgres -D /tmp/data -h '*' -k /tmp";
 
-/// Network of a pod.
-struct Network(u32);
+/// Network of a pod. A process of the pod can end at any time, so this keeps the namespace itself open.
+struct Network(File);
 
 impl Network {
     fn of(pod: &Pod) -> Self {
-        let own = fs::read_link("/proc/self/ns/net").unwrap();
-        let is_in_pod = |pid: &u32| fs::read_link(format!("/proc/{pid}/ns/net")).is_ok_and(|it| it != own);
-        Self(processes(&pod.uid().unwrap()).into_iter().filter(is_in_pod).min().unwrap())
+        let own = fs::metadata("/proc/self/ns/net").unwrap().ino();
+        let open = |pid: u32| File::open(format!("/proc/{pid}/ns/net")).ok();
+        let mut networks = processes(&pod.uid().unwrap()).into_iter().filter_map(open);
+        Self(networks.find(|network| network.metadata().unwrap().ino() != own).unwrap())
     }
 
     fn command(&self, script: &str) -> Command {
         let mut command = Command::new("nsenter");
-        command.args(["-t", &self.0.to_string(), "-n", "bash", "-c", &format!("exec 2>&1; {script}")]);
+        command.arg(format!("--net=/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd()));
+        command.args(["bash", "-c", &format!("exec 2>&1; {script}")]);
         command.stdin(Stdio::null()).stdout(Stdio::piped());
         command
     }
@@ -112,7 +116,7 @@ impl Shop {
         for (end, number) in [(&network, 1), (&database, 2)] {
             assert_eq!(end.run(&format!("ip -6 address add {prefix}:{number}/64 dev eth0 nodad")), "");
         }
-        let server = "exec -a redis-server redis-check-rdb --port 8080 --protected-mode no --save '' >/dev/null";
+        let server = "exec -a redis-server redis-check-rdb --port 8080 --protected-mode no --save ''";
         let this = Self {
             redis: format!("redis-cli -h {prefix}:2 -p 8080"),
             psql: format!("{} -h {service} -U postgres -Atc", env::var("SOAK_TEST_PSQL").unwrap()),
