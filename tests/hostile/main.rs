@@ -12,6 +12,7 @@ mod fuzz;
 mod identity;
 mod memory;
 mod neighbor;
+mod nesting;
 mod planning;
 mod plugin;
 mod probes;

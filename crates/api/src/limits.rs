@@ -10,6 +10,11 @@ use crate::test_switches;
 /// Maximum memory that a parsed document may take, in bytes.
 pub const MAX_TREE: usize = 6 << 20;
 
+/// Stack of the operator's threads, in bytes. A development build needs several times the stack of a release.
+pub const STACK: usize = 8 << 20;
+/// Stack for parsers, in bytes. Only the part that they use takes memory.
+const PARSER_STACK: usize = 128 << 20;
+
 /// Memory of an object with up to 11 fields: a node of a B-tree has room for that many.
 pub const OBJECT: usize = 640;
 /// Memory of a list with up to four items.
@@ -23,6 +28,11 @@ pub const ITEM: usize = 112;
 pub struct TooLarge {
     /// Maximum length, in bytes.
     pub limit: usize,
+}
+
+/// Executes a recursive parser on its own stack, so that its deepest input fits in each build and on each thread.
+pub fn with_parser_stack<T>(parse: impl FnOnce() -> T) -> T {
+    stacker::grow(PARSER_STACK, parse)
 }
 
 /// Returns the limit, or no limit if a test disables it to prove that the operator needs it.

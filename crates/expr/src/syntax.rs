@@ -27,8 +27,6 @@ use crate::library::environment::ENVIRONMENT;
 const MAX_CHAIN: usize = 4 * MAX_DEPTH;
 /// Maximum number of characters of a parser message that an error contains.
 const MAX_MESSAGE_CHARS: usize = 160;
-/// Stack for the parsers, in bytes. Only the part that they use takes memory.
-const STACK: usize = 128 << 20;
 
 /// String or bytes as the grammar of the generated parser defines them.
 static STRING: LazyLock<Regex> = LazyLock::new(|| {
@@ -60,7 +58,7 @@ pub(super) fn parse(source: &str) -> Result<(IdedExpr, SourceInfo), ExprError> {
         parser.parse_with_source_info(source).map_err(|errors| explain_first_error(source, &errors))
     };
     // A parser can find more levels than the scan, and it can panic. Neither must end the process.
-    stacker::grow(STACK, || catch_unwind(parse)).map_err(|_| internal_error(source))?
+    soak_api::limits::with_parser_stack(|| catch_unwind(parse)).map_err(|_| internal_error(source))?
 }
 
 /// Rejects tokens that would make the generated parser slow.

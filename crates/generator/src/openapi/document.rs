@@ -11,7 +11,7 @@ use serde_json::Value;
 use serde_saphyr::DuplicateKeyPolicy;
 
 use crate::text_file;
-use soak_api::text::cut;
+use soak_api::{limits::with_parser_stack, text::cut};
 
 /// Maximum nesting of a document.
 const MAX_DEPTH: usize = 100;
@@ -60,7 +60,8 @@ impl Document {
             return Err(format!("the document must have at most {} MiB", limits.bytes >> 20));
         }
         let text = text_file::decode(bytes).map_err(|line| format!("line {line} must be UTF-8"))?;
-        let document = Self { root: parse_text(&text, limits.values)?, remaining_reads: Arc::new(limits.reads.into()) };
+        let root = with_parser_stack(|| parse_text(&text, limits.values))?;
+        let document = Self { root, remaining_reads: Arc::new(limits.reads.into()) };
         let version = document.root.get("openapi").or(document.root.get("swagger"));
         let version = version.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned));
         match version {

@@ -57,7 +57,8 @@ const TIMEOUT: u8 = 5;
 pub fn main(arguments: Arguments) -> ExitCode {
     // rustls requires an explicit choice if several TLS providers are linked.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    match run(arguments) {
+    // Commands read and write YAML, and the main thread has only 1 MiB on Windows.
+    match soak_api::limits::with_parser_stack(|| run(arguments)) {
         Ok(code) => code,
         Err(CliError::OutputClosed) => ExitCode::SUCCESS,
         Err(error) => {
