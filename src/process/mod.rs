@@ -93,7 +93,7 @@ pub fn main(mut options: Options, deprecations: &[String]) -> ExitCode {
     blocking::set_runner(run_with_low_priority);
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     builder.worker_threads(options.worker_threads.map_or_else(threads::default_workers, usize::from));
-    let runtime = match builder.enable_all().build() {
+    let runtime = match builder.thread_stack_size(soak_api::limits::STACK).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
             error!(%error, "failed to start the runtime");
@@ -163,7 +163,7 @@ async fn run(mut options: Options) -> Result<(), StartError> {
     };
 
     let metrics = Metrics::new(env!("CARGO_PKG_VERSION")).with_process();
-    let health = Health::new(LIVENESS_TIMEOUT);
+    let health = Health::new(LIVENESS_TIMEOUT).with_long_operations(&soak_limits::LIMITS.long_operations);
     let mut servers = start_servers(&options, &metrics, &health, stop_requested).await?;
 
     let config = kube::Config::infer().await.map_err(StartError::NoCluster)?;

@@ -1,11 +1,11 @@
 //! Threads outside the runtime, so that a long expression of one tenant delays no other work.
 
-use std::{num::NonZero, panic::resume_unwind, thread, time::Duration};
+use std::{num::NonZero, thread, time::Duration};
 
 use rustix::process::nice;
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::runtime::Handle;
 
-use soak_limits::{LIMITS, fair::NAMESPACE};
+use soak_limits::LIMITS;
 
 /// Returns the default number of worker threads. With two per processor, threads remain for reverts while others parse large inputs.
 pub(super) fn default_workers() -> usize {
@@ -27,21 +27,8 @@ pub(super) fn keep_workers_awake(runtime: Handle) {
 /// Increment of the nice value of these threads. Compared with other threads, they get a tenth of the processor time.
 const LOW_PRIORITY: i32 = 10;
 
-/// Runs a long operation on a thread with a low priority, so that reconciles don't wait for a processor. Another
-/// thread executes the other tasks of the current thread in this time.
+/// Runs a long operation on a thread with a low priority, so that reconciles don't wait for a processor.
 pub(super) fn run_with_low_priority(work: &mut (dyn FnMut() + Send)) {
-    let runtime = Handle::try_current().ok().filter(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread);
-    // A long operation can contain further long operations. Its thread has no runtime, so they don't wait for a second
-    // permit.
-    let Some(runtime) = runtime else { return work() };
-    tokio::task::block_in_place(|| {
-        let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-        let _processor = runtime.block_on(LIMITS.long_operations.acquire(&namespace));
-        let work = || {
-            // If the priority can't be lowered, the operation runs with the normal priority.
-            let _ = nice(LOW_PRIORITY);
-            work();
-        };
-        thread::scope(|scope| scope.spawn(work).join()).unwrap_or_else(|panic| resume_unwind(panic));
-    });
+    // If the priority can't be lowered, the operation runs with the normal priority.
+    LIMITS.long_operations.run(|| _ = nice(LOW_PRIORITY), work);
 }

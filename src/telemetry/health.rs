@@ -7,10 +7,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use soak_limits::long_operations::LongOperations;
+
+/// Time after which a long operation counts as stuck. The limits of their inputs let all of them end within seconds.
+const MAX_OPERATION_TIME: Duration = Duration::from_mins(5);
+
 /// State that `/healthz` and `/readyz` report. Clones share it.
 ///
 /// The operator is live if [`Health::tick`] was called recently. Only the main loop calls it: a separate timer would
 /// continue during a deadlock, and the kubelet would not restart the container.
+///
+/// With a stuck long operation, the operator is neither live nor ready, because its thread can't be stopped and others wait for it.
 ///
 /// The operator is ready if all registered checks pass. A replica that waits for the leader lease is ready as well.
 /// Otherwise, a rollout would never finish, because only one replica can be the leader.
@@ -18,6 +25,7 @@ use std::{
 pub struct Health {
     clock: Arc<dyn Fn() -> Instant + Send + Sync>,
     max_age: Duration,
+    long_operations: Option<&'static LongOperations>,
     state: Arc<Mutex<State>>,
 }
 
@@ -50,7 +58,20 @@ impl Health {
     /// Like [`Health::new`], but with a custom clock.
     pub fn with_clock(max_age: Duration, clock: impl Fn() -> Instant + Send + Sync + 'static) -> Self {
         let state = State { last_tick: clock(), checks: BTreeMap::new() };
-        Self { clock: Arc::new(clock), max_age, state: Arc::new(Mutex::new(state)) }
+        Self { clock: Arc::new(clock), max_age, long_operations: None, state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// Returns a state that also fails if one of these operations is stuck.
+    #[must_use]
+    pub fn with_long_operations(self, operations: &'static LongOperations) -> Self {
+        Self { long_operations: Some(operations), ..self }
+    }
+
+    /// Returns a failed check if a long operation is stuck.
+    fn stuck_operation(&self) -> Option<(&'static str, bool, Option<String>)> {
+        let age = (self.clock)().saturating_duration_since(self.long_operations?.oldest_start()?);
+        (age > MAX_OPERATION_TIME)
+            .then(|| ("long-operations", false, Some(format!("one has run for {}s", age.as_secs()))))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -78,12 +99,15 @@ impl Health {
     pub fn liveness(&self) -> Report {
         let age = (self.clock)().saturating_duration_since(self.lock().last_tick);
         let detail = format!("last tick {:.1}s ago, limit {:.1}s", age.as_secs_f64(), self.max_age.as_secs_f64());
-        report("healthz", [("heartbeat", age <= self.max_age, Some(detail))])
+        report("healthz", [("heartbeat", age <= self.max_age, Some(detail))].into_iter().chain(self.stuck_operation()))
     }
 
     /// Returns whether all checks pass.
     pub fn readiness(&self) -> Report {
-        report("readyz", self.lock().checks.iter().map(|(check, ready)| (*check, *ready, None)))
+        report(
+            "readyz",
+            self.lock().checks.iter().map(|(check, ready)| (*check, *ready, None)).chain(self.stuck_operation()),
+        )
     }
 }
 
@@ -128,6 +152,22 @@ mod tests {
         );
         health.tick();
         assert!(health.liveness().passed);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn stuck_long_operation_fails_both_probes_although_reconciles_continue() {
+        let operations = Box::leak(Box::new(LongOperations::new(2)));
+        let (health, now) = health_with_manual_clock(Duration::from_secs(30));
+        let health = health.with_long_operations(operations);
+        let probe_after = |seconds| {
+            advance(&now, seconds);
+            health.tick();
+            [health.liveness().passed, health.readiness().passed]
+        };
+        let mut results = Vec::new();
+        operations.run(|| {}, &mut || results.extend([probe_after(240), probe_after(240)]));
+        results.push(probe_after(0));
+        assert_eq!(results, [[true; 2], [false; 2], [true; 2]]);
     }
 
     #[test]

@@ -90,6 +90,27 @@ async fn oversized_openapi_spec_is_refused_and_next_test_is_planned() {
     namespace.delete().await;
 }
 
+/// One sync of a GitOps tool creates all tests of a namespace at once.
+#[tokio::test]
+async fn two_hundred_tests_at_once_are_planned() {
+    let namespace = namespace_with_shop().await;
+    let rules = json!([{"apiGroups": ["", "apps", "policy", "soak.dev"], "resources": ["*"], "verbs": ["*"]}]);
+    namespace.allow("all", rules).await;
+    let deep = format!("openapi: 3.0.0\npaths: {{/items: {{get: {{}}}}}}\nx: {}1{}", "{a: ".repeat(98), "}".repeat(98));
+    let openapi = store(&namespace, "deep", &deep).await;
+    let names: Vec<String> = (0..200).map(|number| format!("t{number}")).collect();
+    for name in &names {
+        let test = json!({"workloadRef": {"kind": "Deployment", "name": "shop"}, "openapi": openapi});
+        namespace.create_run(name, json!({"dryRun": true, "test": test})).await;
+    }
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
+    for name in &names {
+        let status = namespace.wait_until_finished(name).await.status.unwrap();
+        assert_eq!(status.test_plan.unwrap().requests, ["GET /items"], "{}", status.message);
+    }
+    namespace.delete().await;
+}
+
 /// A test could otherwise act as each account of its namespace, and a schedule could read Secrets.
 #[test]
 fn accounts_for_tests_have_no_token_and_cannot_gain_permissions() {

@@ -48,7 +48,29 @@ pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) 
     }
 }
 
+/// Limit whose permits a namespace gets at once or not at all.
+pub struct Quota(FairSemaphore);
+
+impl Quota {
+    /// Creates a quota with this number of permits for all namespaces together.
+    pub fn new(permits: usize) -> Self {
+        Self(FairSemaphore::new(permits))
+    }
+
+    /// Returns the number of permits for all namespaces together.
+    pub fn capacity(&self) -> usize {
+        self.0.capacity()
+    }
+
+    /// Returns a permit, or `None` if the namespace has used up its share.
+    pub fn try_acquire(&self, namespace: &str) -> Option<FairPermit> {
+        self.0.try_acquire(namespace)
+    }
+}
+
 /// Semaphore that shares its permits between namespaces by the rule of [`may_take`]. Clones share the permits.
+///
+/// Wait for it only before work starts, as for the turn of a reconcile. Within work, use a [`Pool`](crate::pool::Pool).
 #[derive(Clone)]
 pub struct FairSemaphore(Arc<Inner>);
 
@@ -141,6 +163,10 @@ impl FairPermit {
     /// Returns the namespace that holds the permits.
     pub fn namespace(&self) -> &str {
         &self.namespace
+    }
+
+    pub(crate) fn belongs_to(&self, semaphore: &FairSemaphore) -> bool {
+        Arc::ptr_eq(&self.semaphore.0, &semaphore.0)
     }
 
     /// Changes the number of permits. Returns false and changes nothing if more permits exceed the share of the namespace.

@@ -142,12 +142,7 @@ async fn resolve_within_share<T: Send + 'static>(
     lookup: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     let namespace = NAMESPACE.try_with(Clone::clone).unwrap_or_default();
-    let permit = LIMITS.lookups.acquire(&namespace).await;
-    let lookup = move || {
-        let _permit = permit;
-        lookup()
-    };
-    tokio::task::spawn_blocking(lookup).await?
+    LIMITS.lookups.run_on_thread(&namespace, lookup).await?
 }
 
 /// Returns the IPv4 address to which some hosts route an IPv6 address: IPv4-compatible, NAT64 and 6to4 addresses.

@@ -351,7 +351,13 @@ impl HttpService for TenantConnector {
         if let Err(refused) = self.0.networks.check_host(request.uri().host().unwrap_or_default()) {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
-        let _permit = LIMITS.store_requests.acquire(&NAMESPACE.try_with(Clone::clone).unwrap_or_default()).await;
+        LIMITS.store_requests.run(&NAMESPACE.try_with(Clone::clone).unwrap_or_default(), self.send(request)).await
+    }
+}
+
+impl TenantConnector {
+    /// Sends a request, and reads its response within the limits.
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let limit = if request.method() == Method::GET { MAX_RESPONSE } else { MAX_WRITE_RESPONSE };
         let is_list = request.uri().query().is_some_and(|query| query.contains("prefix="));
         let (parts, body) = HttpService::call(&self.0.client, request).await?.into_parts();

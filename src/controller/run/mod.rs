@@ -178,8 +178,7 @@ async fn reconcile_run(
         cycle = section.map_or(0, |section| section.cycle),
         phase = section.and_then(|section| section.phases.last()).map_or("", |phase| phase.name.as_str()),
     );
-    let future = async {
-        let preparation = LIMITS.preparations.acquire(&share_of(metadata)).await;
+    let preparation = async {
         let (mut missing, stored) = (None, run.clone());
         let restored = template::restore_spec(ctx, &run, cache).await;
         let spec_changed = matches!(restored, Ok(Some(_)));
@@ -211,9 +210,8 @@ async fn reconcile_run(
         let spec_bytes = |_| tree_bytes(&serde_json::to_vec(&run.spec).unwrap_or_default()).min(MAX_TREE);
         let bytes = 2 * plan.as_ref().map_or_else(spec_bytes, |plan| plan.memory);
         let memory = memory::acquire_more(&share_of(metadata), bytes).await?;
-        drop(preparation);
         let attempt = soak_engine::run_attempt(&run);
-        let reconciler = RunReconciler {
+        Ok(RunReconciler {
             ctx,
             plan,
             missing,
@@ -226,7 +224,10 @@ async fn reconcile_run(
             attempt,
             has_moved_monitors: false,
             written_at: None,
-        };
+        })
+    };
+    let future = async {
+        let reconciler = LIMITS.preparations.run(&share_of(metadata), preparation).await?;
         driver::machine::reconcile(reconciler).await
     };
     future.instrument(span).await

@@ -79,8 +79,7 @@ impl Redactors {
     {
         let mut memory = CacheMemory::for_namespace(namespace);
         loop {
-            let reader = LIMITS.secret_readers.acquire(namespace).await;
-            let (values, complete) = read().await;
+            let (values, complete) = LIMITS.secret_readers.run(namespace, read()).await;
             let (key, bytes) =
                 ((namespace.to_owned(), digest(&json!((&values, complete)).to_string())), estimate_memory(&values));
             if let Some(known) = self.find(&key) {
@@ -90,7 +89,7 @@ impl Redactors {
                 return (self.insert(key, Redactor::with_memory(values, complete, memory)), complete);
             }
             // The values don't count towards any limit, so the task reads them again when it has the memory.
-            drop((values, reader));
+            drop(values);
             let _ = memory.resize(0);
             while self.find(&key).is_none() && memory.resize(bytes).is_err() {
                 sleep(MEMORY_POLL_INTERVAL).await;

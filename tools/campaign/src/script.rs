@@ -100,6 +100,8 @@ pub struct Script {
     pub operators: usize,
     /// Whether the operators elect a leader.
     pub election: bool,
+    /// Whether the workload also has many tests, which the operator must plan at the same time.
+    pub has_tests: bool,
     /// Whether another client constantly writes the status of runs.
     pub second_writer: bool,
     /// Whether the API server responds with old lists after a restart of the operator.
@@ -117,7 +119,7 @@ pub struct Script {
 }
 
 /// Names of all scenarios.
-pub const SCENARIOS: [&str; 24] = [
+pub const SCENARIOS: [&str; 25] = [
     "crash-before",
     "crash-after",
     "refused",
@@ -142,6 +144,7 @@ pub const SCENARIOS: [&str; 24] = [
     "paused-leader",
     "silent-watch",
     "mixed",
+    "tests-at-once",
 ];
 
 /// Approximate number of writes in the reference workload.
@@ -201,6 +204,10 @@ impl Script {
         match self.scenario {
             "crash-before" => self.spread(rng, 5, |_| WriteFault::KillBefore),
             "crash-after" => self.spread(rng, 5, |_| WriteFault::KillAfter),
+            "tests-at-once" => {
+                self.has_tests = true;
+                self.spread(rng, 2, |_| WriteFault::KillAfter);
+            }
             "refused" => {
                 self.spread(rng, 20, |rng| match rng.u32(..5) {
                     0 => WriteFault::Reset,

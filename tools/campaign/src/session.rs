@@ -131,7 +131,11 @@ pub async fn run(setup: &Setup, script: Script) -> Result<Outcome> {
     let processes = start_operators(setup, &script, &sandbox, &directory, &state, &mut tasks).await?;
     tasks.spawn(serve_http(http));
     let toxics = start_toxiproxy_proxy(&toxiproxy, &processes, &state, &mut tasks).await?;
-    let runs = workload::runs(&format!("http://{address}/"), script.operators > 1 && !script.election);
+    let mut runs = workload::runs(&format!("http://{address}/"), script.operators > 1 && !script.election);
+    if script.has_tests {
+        sandbox.create_tested_workload().await?;
+        runs.extend(workload::tests());
+    }
     let at = (chrono::Utc::now() + INJECTION_DELAY).to_rfc3339_opts(chrono::SecondsFormat::Secs, true);
     let injections = injections::injections(&toxics, &sandbox.node, &at);
     sandbox.create_runs(&runs).await?;

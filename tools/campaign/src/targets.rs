@@ -107,6 +107,19 @@ impl Sandbox {
         self.server.apply(&path, &scale).await.map(|_| ())
     }
 
+    /// Creates the Deployment for the tests. Dry runs need none of its pods, so no node accepts them.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the API server rejects it.
+    pub async fn create_tested_workload(&self) -> Result<()> {
+        let (name, container) = (crate::workload::TESTED, json!({"name": "main", "image": "localhost/busybox:1"}));
+        let pod = json!({"metadata": {"labels": {"app": name}}, "spec": {"nodeSelector": {"no": "node"}, "containers": [container]}});
+        let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+            "spec": {"selector": {"matchLabels": {"app": name}}, "template": pod}});
+        self.server.apply(&self.path("/apis/apps/v1", &format!("deployments/{name}")), &deployment).await.map(|_| ())
+    }
+
     /// Returns descriptions of the faults that remain. `namespace_exists` is false if the session deleted the namespace.
     ///
     /// # Errors

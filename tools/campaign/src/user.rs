@@ -69,6 +69,7 @@ impl Sandbox {
             {"apiGroups": ["networking.k8s.io"], "resources": ["networkpolicies"], "verbs": ["*"]},
             {"apiGroups": ["apps"], "resources": ["deployments", "deployments/scale"], "verbs": ["*"]},
             {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["*"]},
+            {"apiGroups": ["", "policy"], "resources": ["services", "poddisruptionbudgets"], "verbs": ["list"]},
         ]);
         let group = "rbac.authorization.k8s.io";
         let role =

@@ -29,6 +29,9 @@ pub const BACKGROUND: [&str; 1] = ["load"];
 /// Name of the run without permissions. It waits until it is aborted.
 pub const DENIED: &str = "denied";
 
+/// Name of the Deployment for which the tests are planned.
+pub const TESTED: &str = "tested";
+
 fn pod(script: &str) -> Value {
     simulated_pod(script, "ends")
 }
@@ -113,6 +116,15 @@ pub fn runs(http: &str, has_two_leaders: bool) -> Vec<Run> {
         ),
         run(injections::RUN, phase("Succeeded"), injections::run()),
     ]
+}
+
+/// Returns dry runs of tests. There are more than the operator plans at the same time.
+#[must_use]
+pub fn tests() -> Vec<Run> {
+    let test = json!({"workloadRef": {"kind": "Deployment", "name": TESTED}});
+    let names = ["t0", "t1", "t2", "t3", "t4", "t5", "t6", "t7", "t8", "t9"];
+    let run = |name| Run { name, expected: Expected::Phase("Succeeded"), spec: json!({"dryRun": true, "test": test}) };
+    names.into_iter().map(run).collect()
 }
 
 fn pods() -> Value {

@@ -324,7 +324,14 @@ async fn evaluate(
     ctx: &MonitorContext,
     fetcher: &mut Fetcher,
 ) -> Result<Option<Vec<SubjectEvaluation>>, MonitorError> {
-    let slot = LIMITS.evaluations.acquire(&ctx.namespace).await;
+    LIMITS.evaluations.run(&ctx.namespace, fetch_and_evaluate(plan, ctx, fetcher)).await
+}
+
+async fn fetch_and_evaluate(
+    plan: &Arc<MonitorPlan>,
+    ctx: &MonitorContext,
+    fetcher: &mut Fetcher,
+) -> Result<Option<Vec<SubjectEvaluation>>, MonitorError> {
     let timeout = plan.timeout();
     let data = tokio::time::timeout(timeout, fetcher.fetch(&plan.source)).await;
     let subjects: Option<Vec<Subject>> = match data {
@@ -332,15 +339,17 @@ async fn evaluate(
         Err(_) => return Err(MonitorError(format!("no response within {} s", timeout.as_secs()))),
     };
     let Some(subjects) = subjects else { return Ok(None) };
-    let (plan, scope, namespace) = (plan.clone(), ctx.scope.clone(), ctx.namespace.clone());
-    // The thread continues after the deletion of the run, so it must keep the permits.
-    let permits = (slot, memory::take_reserved());
+    let (plan, scope) = (plan.clone(), ctx.scope.clone());
+    // The thread continues after the deletion of the run, so it must keep the memory.
+    let permits = memory::take_reserved();
     // An evaluation can take some tenths of a second, which would block other tasks of the thread.
     let evaluate = move || {
         let _permits = permits;
         soak_plan::monitor::evaluate(&plan, &scope, subjects).map(Some)
     };
-    tokio::task::spawn_blocking(move || NAMESPACE.sync_scope(namespace, evaluate))
+    LIMITS
+        .evaluations
+        .run_on_thread(&ctx.namespace, evaluate)
         .await
         .unwrap_or_else(|_| Err(MonitorError("internal error during the evaluation; please report this bug".into())))
 }
@@ -395,6 +404,6 @@ mod tests {
             tokio::time::advance(Duration::from_millis(950)).await;
             assert!(evaluation.now_or_never().is_none());
         });
-        assert!(LIMITS.evaluations.try_acquire_many("n", LIMITS.evaluations.capacity() / 2).is_none());
+        assert!(!LIMITS.evaluations.has_room("n", LIMITS.evaluations.capacity() / 2));
     }
 }

@@ -37,7 +37,7 @@ use soak_api::{
 };
 use soak_limits::{
     LIMITS, clock,
-    fair::{self, FairPermit},
+    fair::{self},
 };
 
 /// Interval between checks of a reachable API server.
@@ -164,7 +164,15 @@ pub(super) struct ConnectionTask {
 impl ConnectionTask {
     /// Runs until the task is aborted.
     pub(super) async fn run(self) {
-        let _permit = self.acquire_permit().await;
+        if !LIMITS.connections.has_room(&self.limited_namespace, 1) {
+            let message =
+                format!("waiting for other connections to end; namespaces share {}", LIMITS.connections.capacity());
+            self.update_health(unhealthy(Reason::Connecting, &message));
+        }
+        LIMITS.connections.run(&self.limited_namespace, self.stay_connected()).await;
+    }
+
+    async fn stay_connected(&self) {
         let (sender, mut secret) = watch::channel(SecretObservation::Unknown);
         let Ok(client) = self.operator_cluster.clients.client(&self.account) else {
             return self.update_health(unhealthy(Reason::Invalid, "the service account name is invalid"));
@@ -252,16 +260,6 @@ impl ConnectionTask {
             lock(&self.state).health.outages.add_slow_answer(checked_at..clock::now());
         }
         std::future::pending().await
-    }
-
-    async fn acquire_permit(&self) -> FairPermit {
-        if let Some(permit) = LIMITS.connections.try_acquire(&self.limited_namespace) {
-            return permit;
-        }
-        let message =
-            format!("waiting for other connections to end; namespaces share {}", LIMITS.connections.capacity());
-        self.update_health(unhealthy(Reason::Connecting, &message));
-        LIMITS.connections.acquire(&self.limited_namespace).await
     }
 
     /// Watches only this Secret, so that a permission for its name is sufficient.

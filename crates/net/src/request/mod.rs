@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 use soak_api::{Reason, limits};
 use soak_limits::{
     LIMITS,
-    fair::{self, FairPermit, NAMESPACE},
+    fair::{self, NAMESPACE},
     memory::{CacheMemory, OutOfMemory},
 };
 
@@ -231,14 +231,16 @@ pub async fn send(request: &Request, networks: &Networks) -> Result<Value, Reque
     let Request { url, method, headers, body, tls, .. } = request;
     let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref()], tls.bytes())?;
     // A new client has a copy of all public certificate authorities, so it is created after the wait.
-    let _permit = acquire_permit().await;
-    let client = http_client(request, networks)?;
-    let mut request = client.request(method.clone(), url.clone()).headers(headers.clone());
-    if let Some(body) = body {
-        request = request.body(body.clone());
-    }
-    let response = request.send().await.map_err(|error| classify_error(url, &error))?;
-    read_response::<reqwest::Body>(response.into(), |error| classify_error(url, &error)).await
+    within_share(async {
+        let client = http_client(request, networks)?;
+        let mut request = client.request(method.clone(), url.clone()).headers(headers.clone());
+        if let Some(body) = body {
+            request = request.body(body.clone());
+        }
+        let response = request.send().await.map_err(|error| classify_error(url, &error))?;
+        read_response::<reqwest::Body>(response.into(), |error| classify_error(url, &error)).await
+    })
+    .await
 }
 
 /// Counts both copies of a request towards the memory of its namespace, because a server can keep the request open for hours. Doesn't wait,
@@ -252,11 +254,11 @@ fn reserve_memory(headers: &HeaderMap, parts: &[Option<&str>], more: usize) -> R
     Ok(memory)
 }
 
-/// Returns a permit for a request, which must be held until the response is complete.
-async fn acquire_permit() -> Option<FairPermit> {
+/// Executes a request with its response within the share of the current namespace. A revert doesn't wait.
+async fn within_share<T>(exchange: impl Future<Output = T>) -> T {
     match NAMESPACE.try_with(Clone::clone) {
-        Ok(namespace) if !fair::is_reverting() => Some(LIMITS.http_requests.acquire(&namespace).await),
-        _ => None,
+        Ok(namespace) if !fair::is_reverting() => LIMITS.http_requests.run(&namespace, exchange).await,
+        _ => exchange.await,
     }
 }
 

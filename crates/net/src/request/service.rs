@@ -5,9 +5,7 @@ use kube::{Client, client::Body, core::Status};
 use reqwest::Url;
 use serde_json::Value;
 
-use super::{
-    MAX_REDIRECTS, RequestFailure, acquire_permit, parse_headers, parse_method, read_response, reserve_memory,
-};
+use super::{MAX_REDIRECTS, RequestFailure, parse_headers, parse_method, read_response, reserve_memory, within_share};
 use crate::cluster::{
     client::PROXY_REQUEST,
     confirm::retry_until_confirmed,
@@ -76,7 +74,10 @@ impl ServiceRequest {
             Ok(memory) => memory,
             Err(failure) => return Ok(Err(failure)),
         };
-        let _permit = acquire_permit().await;
+        within_share(self.send_and_confirm(client)).await
+    }
+
+    async fn send_and_confirm(&self, client: &Client) -> Result<Result<Value, RequestFailure>, ApiFailure> {
         let send = |method| retry_until_confirmed(Class::Forbidden, move || self.send_once(client, method));
         let result = send(&self.method).await?;
         // Only the body shows whether an error is from the Service or from the API server, and a response to `HEAD` has no body.

@@ -111,9 +111,11 @@ pub fn poll(
 
 fn start(ctx: Arc<RunContext>, run: SoakRun, attempt: u32, cache: Arc<RunCache>) {
     let namespace = run.namespace().unwrap_or_default();
+    let share = namespace.clone();
     let work = async move {
-        let limited = tokio::time::timeout(TIMEOUT, memory::scope(Box::pin(plan(&ctx, &run))));
-        let result = match AssertUnwindSafe(limited).catch_unwind().await {
+        // The time starts with the turn, because hundreds of tests can be created at once.
+        let limited = async { tokio::time::timeout(TIMEOUT, memory::scope(Box::pin(plan(&ctx, &run)))).await };
+        let result = match LIMITS.planners.run(&share, AssertUnwindSafe(limited).catch_unwind()).await {
             Ok(Ok(result)) => result.map(Arc::new),
             Ok(Err(_)) => {
                 Err(not_yet(Reason::ServerUnavailable, "the test could not be planned within 2 minutes".into()))
@@ -143,9 +145,7 @@ async fn plan(ctx: &RunContext, run: &SoakRun) -> Result<Planned, Obstacle> {
         service_account: Some(run.spec.service_account_name.clone()),
         has_baseline: run.spec.criteria.baseline.is_some(),
     };
-    let turn = LIMITS.long_operations.acquire(planner.namespace).await;
     let soak = run_blocking(|| Soak::new(&workload, &test.options, &purpose));
-    drop(turn);
     let Soak { spec, mut plan, .. } = soak.map_err(|refusal| planner.refuse(&refusal))?;
     if test.agreed_plan.is_some() && test.agreed_plan != plan.digest {
         return Err(refused(format!(
@@ -237,7 +237,6 @@ impl Task<'_> {
         let no_memory = |error: memory::OutOfMemory| not_yet(Reason::OutOfMemory, error.to_string());
         let _memory =
             memory::acquire_more(self.namespace, DOCUMENT_BYTES.min(limits::MAX_TREE)).await.map_err(no_memory)?;
-        let _turn = LIMITS.long_operations.acquire(self.namespace).await;
         let fix = if bytes.len() > limits.bytes {
             "; kubectl soak init --short reduces a file with it to the selected operations"
         } else {

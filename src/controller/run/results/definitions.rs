@@ -18,7 +18,7 @@ use lru::LruCache;
 use parking_lot::Mutex;
 use serde::Deserialize;
 
-use soak_limits::fair::FairSemaphore;
+use soak_limits::pool::Pool;
 
 /// Maximum number of cached definitions.
 const MAX_DEFINITIONS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
@@ -53,18 +53,21 @@ struct Version {
 pub struct DefinitionCache {
     /// Definitions by name, with the time of their last check.
     known: Mutex<LruCache<String, (Instant, Definition)>>,
-    reads: FairSemaphore,
+    reads: Pool,
 }
 
 impl DefinitionCache {
     pub fn new() -> Self {
-        Self { known: Mutex::new(LruCache::new(MAX_DEFINITIONS)), reads: FairSemaphore::new(MAX_READS) }
+        Self { known: Mutex::new(LruCache::new(MAX_DEFINITIONS)), reads: Pool::new(MAX_READS) }
     }
 
     /// Returns a definition that was checked less than [`TTL`] ago, or `None` if it can't be read. Reads the whole
     /// definition only if it has changed. `namespace` is that of the run.
     pub async fn get(&self, client: &Client, namespace: &str, name: &str) -> Option<Definition> {
-        let _permit = self.reads.acquire(namespace).await;
+        self.reads.run(namespace, self.read(client, name)).await
+    }
+
+    async fn read(&self, client: &Client, name: &str) -> Option<Definition> {
         let known = match self.known.lock().get(name).cloned() {
             Some((checked_at, known)) if checked_at.elapsed() < TTL => return Some(known),
             known => known.map(|(_, known)| known),

@@ -16,7 +16,7 @@ use crate::{cluster, kubectl::Kubectl, operator, tools, workspace};
 const PARALLEL: usize = 3;
 
 /// Number of seeds in the short campaign, which covers each scenario once.
-pub const SHORT: u64 = 24;
+pub const SHORT: u64 = 25;
 /// Number of seeds in the long campaign, which also crashes the operator before and after each write.
 pub const LONG: u64 = 1_000;
 
