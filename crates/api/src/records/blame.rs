@@ -18,10 +18,8 @@ pub enum Blame {
 /// Part of the product that asks for the [`Blame`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlameReader {
-    /// Reports, histories, notifications and the terminal.
+    /// Reports, histories, notifications, the terminal and the exit code of the plugin.
     Report,
-    /// The exit code of the plugin.
-    ExitCode,
     /// A search, which skips a run whose test has failed.
     Search,
 }
@@ -29,23 +27,22 @@ pub enum BlameReader {
 impl Verdict {
     /// Returns the side that has failed the run after a number of cycles, or `None` unless the run has failed.
     pub fn blame(&self, cycles: u32, reader: BlameReader) -> Option<Blame> {
-        use BlameReader::{ExitCode, Search};
         if self.phase != RunPhase::Failed {
             return None;
         }
-        // The second column has the readers that blame the test anyway. Released exit codes and the stored runs of searches must stay.
-        let (blame, exceptions): (Blame, &[BlameReader]) = match (&self.reason, &self.cause) {
+        // A search asks for a failure under load or faults, so it skips a broken cleanup or script.
+        let (blame, in_search) = match (&self.reason, &self.cause) {
             (
                 Reason::CriteriaNotMet | Reason::FailurePolicyExceeded | Reason::AlertFiring | Reason::DeadlineExceeded,
                 _,
-            ) => (Blame::System, &[]),
-            (Reason::CleanupFailed, _) => (Blame::System, &[Search]),
-            (Reason::LoadFailed, Cause::FailedRequests { .. }) => (Blame::System, &[ExitCode]),
+            )
+            | (Reason::LoadFailed, Cause::FailedRequests { .. }) => (Blame::System, Blame::System),
+            (Reason::CleanupFailed, _) => (Blame::System, Blame::Test),
             // A load that has worked for a cycle fails because its script says so.
-            (Reason::LoadFailed, _) if cycles > 0 => (Blame::System, &[ExitCode, Search]),
-            _ => (Blame::Test, &[]),
+            (Reason::LoadFailed, _) if cycles > 0 => (Blame::System, Blame::Test),
+            _ => (Blame::Test, Blame::Test),
         };
-        Some(if exceptions.contains(&reader) { Blame::Test } else { blame })
+        Some(if reader == BlameReader::Search { in_search } else { blame })
     }
 
     /// Returns whether the run has failed because of its spec or its environment, after a number of cycles.
@@ -74,18 +71,18 @@ mod tests {
     use Blame::{System, Test};
 
     #[test]
-    fn readers_differ_only_where_releases_did() {
+    fn failed_load_blames_system_and_search_skips_broken_cleanup_or_script() {
         let requests = Cause::FailedRequests { load: "shop".into() };
         for (reason, cause, cycles, expected) in [
-            (Reason::CriteriaNotMet, Cause::Other, 1, [System, System, System]),
-            (Reason::CleanupFailed, Cause::Other, 1, [System, System, Test]),
-            (Reason::LoadFailed, requests, 0, [System, Test, System]),
-            (Reason::LoadFailed, Cause::Other, 1, [System, Test, Test]),
-            (Reason::LoadFailed, Cause::Other, 0, [Test, Test, Test]),
-            (Reason::SetupFailed, Cause::Other, 0, [Test, Test, Test]),
+            (Reason::CriteriaNotMet, Cause::Other, 1, [System, System]),
+            (Reason::CleanupFailed, Cause::Other, 1, [System, Test]),
+            (Reason::LoadFailed, requests, 0, [System, System]),
+            (Reason::LoadFailed, Cause::Other, 1, [System, Test]),
+            (Reason::LoadFailed, Cause::Other, 0, [Test, Test]),
+            (Reason::SetupFailed, Cause::Other, 0, [Test, Test]),
         ] {
             let verdict = Verdict { phase: RunPhase::Failed, reason, cause, message: String::new() };
-            let readers = [BlameReader::Report, BlameReader::ExitCode, BlameReader::Search];
+            let readers = [BlameReader::Report, BlameReader::Search];
             assert_eq!(readers.map(|reader| verdict.blame(cycles, reader).unwrap()), expected, "{verdict:?}");
         }
     }

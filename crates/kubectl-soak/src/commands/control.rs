@@ -127,7 +127,7 @@ pub(super) async fn wait_for_verdict(
 pub(super) fn verdict_code(status: &RunState) -> u8 {
     match status.phase {
         RunPhase::Succeeded => 0,
-        _ if status.blame(BlameReader::ExitCode) == Some(Blame::System) => FAILED,
+        _ if status.blame(BlameReader::Report) == Some(Blame::System) => FAILED,
         _ => NO_VERDICT,
     }
 }
