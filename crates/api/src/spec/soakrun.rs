@@ -115,7 +115,7 @@ pub struct RunInjection {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Retention {
-    /// Number of records of failed and inconclusive cycles to keep, from 0 to 200. The oldest ones are deleted first. Defaults to 50.
+    /// Number of records of failed and inconclusive cycles to keep, from 0 to 200: the first failures and the latest cycles. Defaults to 50.
     #[serde(default = "default_kept")]
     #[schemars(range(max = 200))]
     pub failed: u32,

@@ -21,6 +21,9 @@ use soak_api::{
 };
 use soak_plan::{Effect, ObjectEventType, Plan, run::classify::is_infrastructure};
 
+/// Number of the first failed cycles whose records stay. Later failures are often only their consequences.
+const FIRST_FAILURES: u32 = 5;
+
 /// Adds a section whose record is stored.
 pub(crate) fn add_section(plan: &Plan, section: SectionStatus, status: &mut RunState, context: &mut Context<'_>) {
     let outcome = section.outcome.unwrap_or(Outcome::Inconclusive);
@@ -172,14 +175,20 @@ fn apply_retention(plan: &Plan, cycle: u32, outcome: Outcome, status: &mut RunSt
     if plan.max_pending_records.is_some() {
         return;
     }
-    let (stored, limit) = match outcome {
-        Outcome::Succeeded => (&mut status.records.succeeded, plan.retention.succeeded),
-        Outcome::Failed | Outcome::Inconclusive => (&mut status.records.failed, plan.retention.failed),
+    let first_failures = FIRST_FAILURES.min(plan.retention.failed / 2).min(status.cycles.failed);
+    let (stored, limit, protected) = match outcome {
+        Outcome::Succeeded => (&mut status.records.succeeded, plan.retention.succeeded, 0),
+        Outcome::Failed | Outcome::Inconclusive => (&mut status.records.failed, plan.retention.failed, first_failures),
     };
-    stored.push(cycle);
-    let excess = stored.len().saturating_sub(usize::try_from(limit).unwrap_or(usize::MAX));
-    let dropped: Vec<u32> = stored.drain(..excess).collect();
-    if !dropped.is_empty() {
+    let [limit, protected] = [limit, protected].map(|count| usize::try_from(count).unwrap_or(usize::MAX));
+    if outcome == Outcome::Failed && status.cycles.failed == first_failures {
+        // The list starts with the first failures, so that inconclusive cycles don't take their places.
+        stored.insert(protected.saturating_sub(1).min(stored.len()), cycle);
+    } else {
+        stored.push(cycle);
+    }
+    if stored.len() > limit {
+        let dropped = stored.drain(protected..protected + stored.len() - limit).collect();
         context.request(Effect::DeleteRecords(dropped));
     }
 }

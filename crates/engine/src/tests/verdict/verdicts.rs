@@ -102,3 +102,21 @@ fn verdict_and_cycle_have_typed_causes() {
     let status = world(json!({"cycles": 2, "criteria": {"minSuccessRate": "0.5", "checks": checks}}), 1).run_for(HOUR);
     assert_eq!(status.cause(), Cause::Check { check: "none".into() }, "{}", status.message);
 }
+
+#[test]
+fn retention_keeps_first_and_latest_failures() {
+    for (limit, skipped, kept) in [
+        (12, 0, vec![1, 2, 3, 4, 5, 14, 15, 16, 17, 18, 19, 20]),
+        (4, 0, vec![1, 2, 19, 20]),
+        (4, 6, vec![7, 8, 19, 20]),
+        (4, 20, vec![17, 18, 19, 20]),
+        (1, 0, vec![20]),
+        (0, 0, vec![]),
+    ] {
+        let phases = json!([{"name": "work", "when": format!("cycle.number > {skipped}"), "steps": [pod("say")]}]);
+        let spec = json!({"cycles": 20, "phases": phases, "results": {"retention": {"failed": limit}}});
+        let mut world = world(spec, 20);
+        assert_eq!(world.run_for(HOUR).records.failed, kept);
+        assert!((1..=20).all(|cycle| world.deleted_records.contains(&cycle) != kept.contains(&cycle)));
+    }
+}
