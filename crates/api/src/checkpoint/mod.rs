@@ -359,6 +359,9 @@ pub struct RunState {
     pub not_tested: Vec<String>,
     /// Number of cycles in which a step had the reason `NoOverlap`.
     pub cycles_without_overlap: u32,
+    /// Number of inconclusive cycles in which steps ran.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub cycles_without_proof: u32,
     /// Whether the cleanup has finished, or the run has none.
     pub cleanup_completed: bool,
     /// Objects that the operator deletes when their scope ends.

@@ -27,7 +27,7 @@ pub const MAX_COVERAGE: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Criteria {
-    /// Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must
+    /// Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored, unless they are the majority. If unset, all cycles must
     /// succeed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 12), regex(pattern = r"^(0(\.[0-9]+)?|1(\.0+)?|([0-9]{1,2}(\.[0-9]+)?|100) ?%)$"))]

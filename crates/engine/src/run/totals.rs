@@ -87,7 +87,11 @@ fn add_cycle(
             counts.failures_during_faults +=
                 u32::from(section.failure.as_ref().is_some_and(|it| it.injection.is_some()));
         }
-        Outcome::Inconclusive => counts.inconclusive += 1,
+        Outcome::Inconclusive => {
+            counts.inconclusive += 1;
+            let is_skipped = section.failure.as_ref().is_some_and(|it| it.reason == Reason::AllStepsSkipped);
+            status.cycles_without_proof += u32::from(!is_skipped);
+        }
     }
     let infrastructure_failure =
         section.failure.as_ref().filter(|it| outcome == Outcome::Failed && is_infrastructure(it));

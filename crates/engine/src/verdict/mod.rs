@@ -135,6 +135,16 @@ fn check_of<'a>(finding: &Finding, status: &'a RunState) -> Option<&'a CheckResu
 }
 
 fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
+    let (reason, message) = evaluate_success_rate(plan, status);
+    let unproven = u64::from(status.cycles_without_proof);
+    if reason == Reason::CriteriaMet && unproven > trials(status) {
+        let worked = unproven + trials(status);
+        return (Reason::Inconclusive, format!("{unproven} of the {worked} cycles that ran steps were inconclusive; {message}"));
+    }
+    (reason, message)
+}
+
+fn evaluate_success_rate(plan: &Plan, status: &RunState) -> (Reason, String) {
     let counts = &status.cycles;
     let (passed, trials) = (u64::from(counts.succeeded), trials(status));
     let mut summary = format!("{} of {} cycles succeeded", counts.succeeded, counts.completed);

@@ -64,8 +64,8 @@ fn ratio_converts_units_of_same_kind() {
 }
 
 #[test]
-fn output_of_some_cycles_is_judged_on_these_cycles() {
-    for (value, phase) in [(10, Succeeded), (900, Failed)] {
+fn output_that_most_cycles_omit_can_fail_but_not_succeed() {
+    for (value, phase) in [(10, Inconclusive), (900, Failed)] {
         let world = World::new(spec(3, check(json!({"statistic": "Max", "max": 100}))));
         let status =
             execute_with(world, |cycle, _| returning(if cycle == 2 { json!({"x": value}) } else { json!({}) }));

@@ -27,7 +27,12 @@ impl Evaluation<'_> {
             ));
         }
         let Some((monitor, (start, end))) = self.monitor.zip(self.state.period) else {
-            let unusable = Some(self.samples.problems.count()).filter(|count| *count > 0)?;
+            let unusable = self.samples.problems.count();
+            if unusable == 0 {
+                let cycles = self.state.output_cycles.get(&self.check.name)?;
+                let advice = "; most cycles lack the output, so let the step return it in each cycle, or skip the step with `when`";
+                return (cycles.omitted > cycles.returned).then(|| advice.into());
+            }
             let cause = match &self.check.metric.source {
                 MetricSource::Output { name, .. } if name == InjectStep::TIME_TO_RECOVER => {
                     "the phase ended before the recovery"
