@@ -39,6 +39,12 @@ fn active_runs_of_earlier_versions_continue() {
         let after = soak_engine::decide(Ok(&plan), &run, &Observations::default(), now).status;
         assert_eq!((after.phase, &after.termination), (RunPhase::Running, &None));
         assert_eq!((after.attempt, &after.progress, &after.current_step), (1, &before.progress, &before.current_step));
+        let section = after.current_section.unwrap();
+        for phase in &section.phases {
+            let planned = plan.section(section.section).iter().find(|it| it.name == phase.name).unwrap();
+            let names = phase.steps.iter().map(|step| &step.name);
+            assert!(names.eq(planned.steps.iter().map(|step| &step.path)), "steps are paired by their position");
+        }
     }
 }
 

@@ -161,11 +161,10 @@ pub enum FaultPolicy {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Repair {
-    /// Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` deletes the pods that the `target` of the fault
+    /// Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` replaces the pods that the `target` of the fault
     /// selects, and waits until this object is ready and the load has recovered.
     pub replace_pods_of: super::step::ResourceRef,
-    /// Way to replace the pods. `AllAtOnce` (default) deletes them together. `Careful` first tries a pause of the load, and then replaces one
-    /// pod at a time. If the new pods have the same symptom, the cycle is inconclusive.
+    /// Has no effect. Each repair first tries a pause of the load, and then replaces one pod at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strategy: Option<RepairStrategy>,
 }
@@ -173,7 +172,7 @@ pub struct Repair {
 /// Way to replace pods that don't recover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub enum RepairStrategy {
-    /// All targets of the fault are deleted together.
+    /// Value of stored runs, which is read as `Careful`.
     AllAtOnce,
     /// The load pauses, and then one pod is replaced at a time.
     Careful,

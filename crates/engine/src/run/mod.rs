@@ -27,6 +27,7 @@ pub(crate) mod planning;
 pub(crate) mod records;
 pub(crate) mod section;
 pub(crate) mod step;
+mod stored_repairs;
 pub(crate) mod stored_times;
 pub(crate) mod totals;
 
@@ -80,6 +81,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
         context.request(Effect::Validate);
         return conditions::update(Some(plan), status, context);
     }
+    stored_repairs::complete(plan, status);
     stored_times::correct(plan, status, context.now);
     clusters::update_status(plan, status, context);
     let stored_alerts = status.alerts.clone();

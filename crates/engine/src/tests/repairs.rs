@@ -57,6 +57,8 @@ struct Shop {
     steps: Vec<(StepKey, DateTime<Utc>)>,
     /// Whether the status had a finding while the repair was active.
     had_early_finding: bool,
+    /// Step during which the checkpoint becomes that of a release without pauses and trials.
+    upgrade_during: Option<&'static str>,
 }
 
 impl Shop {
@@ -68,7 +70,7 @@ impl Shop {
         };
         let sleep = |name: &str| json!({"name": name, "steps": [{"name": name, "sleep": {"duration": "30s"}}]});
         let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"});
-        let repair = json!({"replacePodsOf": workload, "strategy": "Careful"});
+        let repair = json!({"replacePodsOf": workload, "strategy": "AllAtOnce"});
         let latency = json!({
             "name": "latency", "metric": "loads.shop.latency", "statistic": "P99", "max": "1s", "outside": {"phase": "faults"},
         });
@@ -94,7 +96,7 @@ impl Shop {
             (0..RATE).for_each(|_| tally.record(std::time::Duration::from_millis(milliseconds), failure.as_deref()));
             tick.requests.insert("home".into(), tally);
         };
-        Self { case, world, readings: Readings::default(), steps: Vec::new(), had_early_finding: false }
+        Self { case, world, readings: Readings::default(), steps: Vec::new(), had_early_finding: false, upgrade_during: None }
     }
 
     /// Adds a sample in which the pod has never waited for a CPU.
@@ -158,6 +160,15 @@ impl Shop {
             self.act();
             while self.world.reconcile() {
                 self.act();
+            }
+            let live = self.world.status().live_steps();
+            if self.upgrade_during.take_if(|step| live.iter().any(|key| key.step == *step)).is_some() {
+                let section = self.world.run.status.as_mut().unwrap().current_section.as_mut().unwrap();
+                let steps = &mut section.phases[1].steps;
+                steps.retain(|step| !step.name.ends_with("/pause") && !step.name.ends_with("/resume"));
+                steps[0].outputs.remove(soak_api::spec::step::InjectStep::DIAGNOSIS);
+                self.world.crash();
+                self.world.reconcile();
             }
             self.world.now += TimeDelta::seconds(1);
             if self.world.status().phase.is_final() {
@@ -245,4 +256,23 @@ fn after_gap_on_full_node_only_slowness_is_excused() {
     HEALTH.with_borrow_mut(|all| all.insert(later.timestamp_millis(), Health::Failing));
     let status = shop.run();
     assert!(shop.steps.iter().any(|(key, _)| key.step == "second/replace"), "{:#?}", status.findings);
+}
+
+#[test]
+fn checkpoint_without_pause_and_trial_continues_before_during_and_after_repair() {
+    for step in ["first", "first/replace", "second"] {
+        let mut shop = Shop { upgrade_during: Some(step), ..Shop::new(BROKEN_POOL) };
+        let status = shop.run();
+        let names: Vec<&str> = shop.steps.iter().map(|(key, _)| key.step.as_str()).collect();
+        assert_eq!(names.join(" "), "first first/pause first/resume first/replace second second", "{step}");
+        assert_eq!((shop.upgrade_during, status.phase), (None, RunPhase::Failed), "{step}");
+        assert_eq!(status.findings[0].id, "no-recovery/first", "{step}");
+    }
+}
+
+#[test]
+fn replacement_takes_one_pod_at_a_time_despite_strategy() {
+    let shop = Shop::new(BROKEN_POOL);
+    let replacement = shop.world.plan().phases[1].steps[3].action.injection().unwrap();
+    assert_eq!(replacement["podKill"], json!({"oneByOne": true}));
 }

@@ -149,6 +149,7 @@ impl Shop {
                 "abort" => self.aborts.push(now),
                 "burst" => self.after_bursts += self.burst_rises.next().unwrap_or(0.0),
                 "stall" if self.is_cleared_by_stall => self.aborts.clear(),
+                "stall/pause" | "stall/resume" => {}
                 "stall" if self.hangs => self.world.downtime = Some(now..now + DAY),
                 _ => self.world.downtime = self.world.downtime.take().map(|time| time.start..time.end.min(now)),
             }
@@ -229,7 +230,7 @@ fn sockets_that_timeout_releases_after_last_cycle_succeed() {
 fn run_replaces_hanging_pods_and_still_finds_residue() {
     let mut shop = Shop::new(DAY, true);
     let status = shop.run(|_| ());
-    assert_eq!(shop.faults(), "stall stall/replace abort abort abort");
+    assert_eq!(shop.faults(), "stall stall/resume stall/replace abort abort abort");
     assert_eq!((status.phase, status.cycles.failed, status.cycles.succeeded), (RunPhase::Failed, 1, 2));
     for finding in ["the service didn't recover from a stall of db:5432", "clients that abort leave 300 sockets"] {
         assert!(status.message.contains(finding), "{}", status.message);

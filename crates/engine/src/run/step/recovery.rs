@@ -18,7 +18,7 @@ use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
     findings::Dependency,
-    spec::{phase::RepairStrategy, step::InjectStep},
+    spec::{step::InjectStep},
 };
 use soak_plan::{
     StepResult,
@@ -164,7 +164,7 @@ pub(super) fn complete(
 
 fn period(input: &StepInput<'_>, recovery: &LoadRecovery, fault: StepFault, outputs: &Outputs) -> Period {
     // The new pods of a careful repair have as much time as the old ones had, from when they are ready.
-    let is_control = input.plan.repair == Some(RepairRole::Replacement(RepairStrategy::Careful));
+    let is_control = input.plan.repair == Some(RepairRole::Replacement);
     let end = if is_control { InjectStep::TIME_TO_RECOVER } else { InjectStep::ACTIVE_SECONDS };
     let active = outputs.get(end).and_then(OutputValue::as_number);
     let active =

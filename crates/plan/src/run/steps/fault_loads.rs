@@ -9,10 +9,7 @@ use super::{RepairRole, StepPlan};
 use crate::{PlanError, run::Plan};
 use soak_api::{
     Duration,
-    spec::{
-        fault::{ClientBehavior, ConnectionFault},
-        phase::RepairStrategy,
-    },
+    spec::fault::{ClientBehavior, ConnectionFault},
 };
 
 /// Common circuit breakers stay open for a minute.
@@ -138,7 +135,7 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
         let Some(mut template) = step.action.injection().cloned() else { continue };
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
-        if step.repair == Some(RepairRole::Replacement(RepairStrategy::Careful)) {
+        if step.repair == Some(RepairRole::Replacement) {
             step.load_recovery =
                 of_fault.take().map(|it| LoadRecovery { trouble: Trouble::Other, is_examined: false, ..it });
         }

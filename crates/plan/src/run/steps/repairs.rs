@@ -7,7 +7,7 @@ use crate::{PlanError, run::references::KnownNames};
 use soak_api::{
     Duration, Reason, StepBody,
     spec::{
-        phase::{Repair, RepairStrategy},
+        phase::Repair,
         step::{InjectStep, SleepStep, WaitStep},
     },
 };
@@ -18,7 +18,7 @@ const TIMEOUT: &str = "10m";
 const PAUSE: Duration = Duration::from_secs(15);
 const IS_READY: &str = "ready(object)";
 
-/// Part that a step has in the repair of a system. A careful repair has one step for each, in this order.
+/// Part that a step has in the repair of a system. A repair has one step for each, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RepairRole {
     /// Fault whose failure fails the cycle, but doesn't end it.
@@ -28,7 +28,7 @@ pub enum RepairRole {
     /// Wait that shows whether the same pods serve normally after the pause.
     Trial,
     /// Step that replaces the targets of the fault.
-    Replacement(RepairStrategy),
+    Replacement,
 }
 
 /// Returns the steps and groups of a phase, with a repair after each single fault that waits for a load. `path` is that of the field.
@@ -74,23 +74,20 @@ fn list_steps(fault: &StepPlan, repair: &Repair) -> Vec<(&'static str, RepairRol
     let Some(template) = fault.action.injection().and_then(|template| replacement(template, repair)) else {
         return Vec::new();
     };
-    let (cluster, strategy) =
-        (fault.action.cluster().map(str::to_owned), repair.strategy.unwrap_or(RepairStrategy::AllAtOnce));
-    let mut steps = Vec::new();
-    if strategy == RepairStrategy::Careful {
-        let sleep = SleepStep { duration: PAUSE, pause_loads: true };
-        let wait = WaitStep {
-            cluster: cluster.clone(),
-            object_ref: repair.replace_pods_of.clone(),
-            success_condition: IS_READY.into(),
-            failure_condition: None,
-        };
-        steps.push(("pause", RepairRole::Pause, StepBody { sleep: Some(sleep.into()), ..StepBody::default() }));
-        steps.push(("resume", RepairRole::Trial, StepBody { wait: Some(wait.into()), ..StepBody::default() }));
-    }
-    let inject = Some(InjectStep { cluster, template }.into());
-    steps.push(("replace", RepairRole::Replacement(strategy), StepBody { inject, ..StepBody::default() }));
-    steps
+    let cluster = fault.action.cluster().map(str::to_owned);
+    let sleep = SleepStep { duration: PAUSE, pause_loads: true };
+    let wait = WaitStep {
+        cluster: cluster.clone(),
+        object_ref: repair.replace_pods_of.clone(),
+        success_condition: IS_READY.into(),
+        failure_condition: None,
+    };
+    let inject = InjectStep { cluster, template };
+    vec![
+        ("pause", RepairRole::Pause, StepBody { sleep: Some(sleep.into()), ..StepBody::default() }),
+        ("resume", RepairRole::Trial, StepBody { wait: Some(wait.into()), ..StepBody::default() }),
+        ("replace", RepairRole::Replacement, StepBody { inject: Some(inject.into()), ..StepBody::default() }),
+    ]
 }
 
 /// Returns the template of the replacement for that of a fault, or `None` if the fault waits for no load or selects no pods.
@@ -103,6 +100,5 @@ fn replacement(fault: &Value, repair: &Repair) -> Option<Value> {
     let recovery = json!({
         "load": load, "objectRef": repair.replace_pods_of, "successCondition": IS_READY, "timeout": TIMEOUT,
     });
-    let kill = if repair.strategy == Some(RepairStrategy::Careful) { json!({"oneByOne": true}) } else { json!({}) };
-    Some(json!({"target": target, "podKill": kill, "recovery": recovery}))
+    Some(json!({"target": target, "podKill": {"oneByOne": true}, "recovery": recovery}))
 }
