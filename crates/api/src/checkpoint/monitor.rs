@@ -108,6 +108,9 @@ pub struct MonitorStatus {
     /// Whether the monitor has had a sample. `series` lacks those of the latest time interval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_samples: bool,
+    /// Whether an evaluation has found a subject, such as a pod. Unset before the first one with a result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_subjects: Option<bool>,
     /// Time of the last sample in `series`.
     pub series_end: Option<DateTime<Utc>>,
     /// Time at which the latest recorded section finished.

@@ -91,6 +91,19 @@ pub(crate) fn without_samples<'a>(plan: &'a Plan, status: &RunState) -> Vec<&'a 
     plan.monitors.iter().filter(is_empty).map(|monitor| monitor.name.as_str()).collect()
 }
 
+/// Returns the name of each monitor of pods that has found none in the whole run, and the description of these pods.
+pub(crate) fn without_pods<'a>(plan: &'a Plan, status: &RunState) -> Vec<(&'a str, String)> {
+    let describe = |monitor: &'a MonitorPlan| {
+        let stored = status.monitors().iter().find(|it| it.name == monitor.name)?;
+        // In a checkpoint of an earlier release, only the samples show the pods.
+        if stored.has_subjects != Some(false) || stored.has_samples || !stored.series.is_empty() {
+            return None;
+        }
+        Some((monitor.name.as_str(), monitor.source.describe_pods()?))
+    };
+    plan.monitors.iter().filter_map(describe).collect()
+}
+
 /// Returns a monitor's failed time that the status doesn't include yet. The time before the first cycle doesn't count, because the
 /// setup can install the system.
 fn failed_milliseconds(alerts: &Alerts, monitor: &str, period: Range<DateTime<Utc>>) -> i64 {

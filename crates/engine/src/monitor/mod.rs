@@ -44,7 +44,7 @@ pub use samples::{STATUS_BUCKETS, bucket_width, observed_until, samples};
 
 pub(super) use samples::{archive_section, store_restarts, store_samples, variable};
 
-pub(super) use gaps::{MAX_RENEWAL_INTERVAL, longest_gap, without_samples};
+pub(super) use gaps::{MAX_RENEWAL_INTERVAL, longest_gap, without_pods, without_samples};
 
 pub(super) use freshness::{awaits_evaluation, delays_conditions, find_failure, needs_evaluation};
 

@@ -98,6 +98,7 @@ pub(crate) fn store_samples(plan: &Plan, until: DateTime<Utc>, status: &mut RunS
         let (series, pods) = samples_until(monitor, stored, Some(observation), until.timestamp_millis());
         stored.series = if series.is_empty() { String::new() } else { series.to_text() };
         stored.has_samples |= !observation.new_series.is_empty() || !observation.new_pods.pods().is_empty();
+        stored.has_subjects = stored.has_subjects.max(observation.has_subjects);
         stored.pods = pods.to_text();
         stored.inspections = leaks::select(monitor, stored, Some(observation), STATUS_INSPECTIONS);
         stored.series_end = stored.series_end.max(Some(until));

@@ -29,7 +29,15 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
     if let Some(gap) = monitor::longest_gap(plan, status) {
         all.push(new(kind(gap.is_long), "monitors", gap.message, REPEAT));
     }
-    for name in monitor::without_samples(plan, status).into_iter().take(MAX_NAMED) {
+    let without_pods = monitor::without_pods(plan, status);
+    for (name, pods) in without_pods.iter().take(MAX_NAMED) {
+        let message = format!("the monitor {name} found no pod with {pods}");
+        let fix = "correct its selector, owner or namespace, or remove the monitor";
+        all.push(new(kind(true), &format!("monitor/{name}"), message, fix));
+    }
+    let mut without_samples = monitor::without_samples(plan, status);
+    without_samples.retain(|name| without_pods.iter().all(|(other, _)| other != name));
+    for name in without_samples.into_iter().take(MAX_NAMED) {
         let message = format!("the monitor {name} had no sample");
         all.push(new(
             kind(false),

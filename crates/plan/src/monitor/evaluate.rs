@@ -252,6 +252,8 @@ pub struct MonitorObservation {
     pub extra_sketches: Vec<(i64, Sketch)>,
     /// Latest evaluations. Unset unless a check needs the time of each sample.
     pub recent: Option<RecentEvaluations>,
+    /// Whether an evaluation has found a subject. `None` before the first one with a result.
+    pub has_subjects: Option<bool>,
     /// Lines that matched the patterns of a `podLogs` monitor.
     pub lines: MatchedLines,
     /// Results of the inspectors of a `podLeaks` monitor.
@@ -392,6 +394,7 @@ impl MonitorObservation {
             }
             Ok(subjects) => subjects,
         };
+        self.has_subjects = self.has_subjects.max(Some(!subjects.is_empty()));
         // An evaluation that finds a new condition replaces the next regular one. Otherwise, checks would count the condition twice.
         let is_new_condition = subjects.iter().any(|it| self.has_new_condition(&it.name, &it.matched_rules));
         let counts = self.is_checked && (is_new_condition || sampled && !self.is_recorded);

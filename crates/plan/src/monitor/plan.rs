@@ -107,6 +107,22 @@ impl Source {
         self.has_resources() || matches!(self, Self::PodHealth(_) | Self::PodLogs(_))
     }
 
+    /// Describes the pods that the source selects, such as `the labels app=shop`. Returns `None` for other sources, and for
+    /// `podLeaks`, whose check reports missing pods.
+    pub fn describe_pods(&self) -> Option<String> {
+        let (Self::PodHealth(PodHealthMonitor { namespace, selector, owner, .. })
+        | Self::PodUsage(PodUsageMonitor { namespace, selector, owner })
+        | Self::PodLogs(PodLogsMonitor { namespace, selector, owner, .. })) = self
+        else {
+            return None;
+        };
+        let labels = soak_api::spec::selector::parse(selector).ok()?;
+        let labels = if labels.selects_all() { "any labels".into() } else { format!("the labels {labels}") };
+        let owner = owner.as_ref().map_or_else(String::new, |it| format!(" and the owner {} {}", it.kind, it.name));
+        let namespace = namespace.as_ref().map_or_else(String::new, |name| format!(" in namespace {name}"));
+        Some(format!("{labels}{owner}{namespace}"))
+    }
+
     /// Returns the fields that can contain `${...}`.
     pub fn fields(&self) -> Value {
         match self {

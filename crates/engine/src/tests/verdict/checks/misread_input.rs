@@ -167,3 +167,21 @@ fn creep_of_baseline_stays_visible() {
     assert!(!nights[1].check_results()[0].status.message.contains("started the baseline"));
     expect(&nights[3], Succeeded, "since run night-0, which started the baseline, the change is 25 %");
 }
+
+#[test]
+fn monitor_that_never_finds_pod_is_inconclusive_with_its_selector() {
+    let other_check = || json!({"metric": "cycle", "statistic": "Max", "max": "1h"});
+    let selector = json!({"matchLabels": {"app": "wep"}});
+    let alerts = json!([{"name": "Never", "when": "false"}]);
+    for source in [
+        json!({"podHealth": {"selector": selector}, "alerts": alerts}),
+        json!({"podUsage": {"selector": selector}}),
+        json!({"podLogs": {"selector": selector, "patterns": ["panic"]}, "alerts": alerts}),
+    ] {
+        let status = monitored(source.clone(), other_check(), |_| Some(Vec::new()));
+        assert_eq!(status.phase, Inconclusive, "{source}");
+        assert!(status.message.contains("monitor m found no pod with the labels app=wep"), "{}", status.message);
+        let once = |at| Some(if at == 50 { vec![series("web-0", None)] } else { Vec::new() });
+        assert_eq!(monitored(source, other_check(), once).phase, Succeeded);
+    }
+}
