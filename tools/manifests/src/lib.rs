@@ -62,7 +62,8 @@ pub fn admission() -> [Value; 2] {
     // An empty list and `false` are equivalent to an unset field.
     let empty = |value: &str| format!("[dyn(null), dyn(false), dyn([])].exists(empty, empty == {value})");
     let changed = format!(
-        "{fields}.filter(field, {new} != {old} && !({new_empty} && {old_empty}))",
+        "{fields}.filter(field, {new} != {old} && !({new_empty} && {old_empty}) && !(field == 'monitors' && {same_monitors}))",
+        same_monitors = only_drops_record(),
         fields = json!(fixed_fields()),
         new_empty = empty(&new),
         old_empty = empty(&old),
@@ -121,6 +122,24 @@ pub fn admission() -> [Value; 2] {
         "spec": {"policyName": name, "validationActions": ["Deny"]},
     });
     [policy, binding]
+}
+
+/// Returns an expression that is true if the new monitors differ from the old ones only by a missing `policy: Record`.
+///
+/// Stored runs have that value from a default of their CRD, and a client-side apply of their unchanged manifest removes it.
+fn only_drops_record() -> String {
+    let (new, old) = ("dyn(object.spec)['monitors']", "dyn(oldObject.spec)['monitors']");
+    let same_source = "now[key].all(name, name in was[key]) && was[key].all(name, name in now[key] ? \
+                       now[key][name] == was[key][name] : (name == 'policy' && was[key][name] == 'Record'))";
+    let same_monitor = format!(
+        "size(now) == size(was) && was.all(key, key in now && \
+         (now[key] == was[key] || key in ['podHealth', 'podLogs'] && {same_source}))"
+    );
+    let indexes: Value = (0..soak_api::spec::monitor::MAX_MONITORS).collect();
+    format!(
+        "[dyn(object.spec), dyn(oldObject.spec)].all(it, 'monitors' in it && it['monitors'] != null) && size({new}) == size({old}) && \
+         {indexes}.all(i, i >= size({new}) || [{new}[i]].all(now, [{old}[i]].all(was, {same_monitor})))"
+    )
 }
 
 /// Translates the rules of a schema. Each returned expression is empty if its rules hold, and otherwise has `; FIELD: MESSAGE` for each

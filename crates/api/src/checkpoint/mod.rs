@@ -359,6 +359,9 @@ pub struct RunState {
     pub not_tested: Vec<String>,
     /// Number of cycles in which a step had the reason `NoOverlap`.
     pub cycles_without_overlap: u32,
+    /// Monitors whose `policy` was unset when the run attempt started. The digest of the spec doesn't tell that from `Record`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub monitors_with_default_policy: Vec<String>,
     /// Number of inconclusive cycles in which steps ran.
     #[serde(skip_serializing_if = "is_zero")]
     pub cycles_without_proof: u32,

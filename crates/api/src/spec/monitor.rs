@@ -146,10 +146,10 @@ pub struct PodHealthMonitor {
     /// Workload that the pods must also belong to. Defaults to any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
-    /// `alerts`.
-    #[serde(default)]
-    pub policy: AlertPolicy,
+    /// Effect of the default alerts: `Record`, `FailCycle`, `FailRun` or `Abort`. If unset, `OOMKilled` and `CrashLoop` fail the cycle,
+    /// unless a fault has caused them. Not for your own `alerts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy: Option<AlertPolicy>,
 }
 
 /// Monitor for the CPU, memory and disk usage and the restarts of pods.
@@ -290,10 +290,9 @@ pub struct PodLogsMonitor {
     pub ignore: Vec<String>,
     /// Time whose lines never match, such as that of faults, and the 10 seconds after it.
     pub outside: Option<Outside>,
-    /// Effect of the default alert on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own
-    /// `alerts`.
-    #[serde(default)]
-    pub policy: AlertPolicy,
+    /// Effect of the default alert: `Record`, `FailCycle`, `FailRun` or `Abort`. If unset, a match fails the cycle, unless a fault has
+    /// caused it. Not for your own `alerts`.
+    pub policy: Option<AlertPolicy>,
 }
 
 /// Monitor for the result of a Prometheus query.

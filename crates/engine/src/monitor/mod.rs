@@ -9,6 +9,7 @@
 mod freshness;
 mod gaps;
 pub(crate) mod lifecycle;
+mod policy;
 mod restarts;
 mod samples;
 
@@ -102,7 +103,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     let observed = plan.monitors.iter().filter_map(|monitor| Some((monitor, observations.get(&monitor.name)?)));
     for (monitor, observation) in observed.clone() {
         restarts::store(&monitor.name, observation, &mut alerts, context);
-        update_alerts(monitor, observation, &status.roles, &mut alerts, context);
+        update_alerts(monitor, observation, status, &mut alerts, context);
     }
     let now = context.now;
     let sent = [&context.observations.signals[..], &alerts.signals].concat();
@@ -115,7 +116,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     }
     // An alert that has fired for an ended condition must be resolved before the next cycle starts.
     for (monitor, observation) in observed.clone().filter(|(_, it)| !it.ended_conditions.is_empty()) {
-        update_alerts(monitor, observation, &status.roles, &mut alerts, context);
+        update_alerts(monitor, observation, status, &mut alerts, context);
     }
     let failing = alerts.items.iter().filter(|alert| alert.policy == AlertPolicy::FailRun && alert.fired_at.is_some());
     if alerts.failure.is_none()
@@ -157,23 +158,27 @@ fn note_obstacle(
     }
 }
 
+/// Returns the time since which a monitor counts as failing, given that of its error.
+fn find_start_of_failure(monitor: &MonitorPlan, since: DateTime<Utc>, roles: &BTreeMap<String, String>, context: &Context<'_>) -> DateTime<Utc> {
+        // A monitor fails only after the operator has noticed that its cluster hangs.
+        let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
+        let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(since, |outage| outage.start);
+        let since = outage_at.trunc_subsecs(3).clamp(since - outages::MAX_DETECTION_TIME, since);
+        // The monitor needs time to recover from an outage of the operator's API server.
+        context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)))
+}
+
 fn update_alerts(
     monitor: &MonitorPlan,
     observation: &MonitorObservation,
-    roles: &BTreeMap<String, String>,
+    status: &RunState,
     alerts: &mut Alerts,
     context: &mut Context<'_>,
 ) {
-    let monitor_failed = monitor.rules.len() - 1;
+    let (roles, monitor_failed) = (&status.roles, monitor.rules.len() - 1);
     let mut active: Vec<(usize, String, ActiveCondition)> = Vec::new();
     if let Some((since, cause)) = &observation.error {
-        // A monitor fails only after the operator has noticed that its cluster hangs.
-        let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
-        let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(*since, |outage| outage.start);
-        let since = outage_at.trunc_subsecs(3).clamp(*since - outages::MAX_DETECTION_TIME, *since);
-        // The monitor needs time to recover from an outage of the operator's API server.
-        let since =
-            context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)));
+        let since = find_start_of_failure(monitor, *since, roles, context);
         active.push((
             monitor_failed,
             String::new(),
@@ -200,6 +205,9 @@ fn update_alerts(
         let condition = at.map(|at| active.swap_remove(at).2);
         if index != monitor_failed && !observation.is_known(index, &alert.subject) {
             continue;
+        }
+        if let Some(it) = &condition {
+            alert.policy = alert.policy.max(policy::find(monitor, &monitor.rules[index], alert.since, it.until, status));
         }
         // The condition may have ended long before the operator could write the status. `ended_conditions` omits a later condition
         // that was shorter than `for`.
@@ -248,7 +256,7 @@ fn update_alerts(
             alert: rule.name.clone(),
             subject,
             severity: rule.severity,
-            policy: rule.policy,
+            policy: policy::find(monitor, rule, it.since, it.until, status),
             state,
             since: it.since,
             fired_at: fires.then_some(context.now),

@@ -74,6 +74,8 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
         let planned = context.observations.test_plan.clone().or(status.test_plan.take());
         status.test_plan = TestPlan::for_run(planned, &annotations);
         status.roles.clone_from(&plan.clusters.roles);
+        status.monitors_with_default_policy =
+            plan.monitors.iter().filter(|it| it.has_default_policy).map(|it| it.name.clone()).collect();
     }
     if status.attempt != attempt && attempt > 0 {
         // The observations belong to the previous run attempt.

@@ -68,6 +68,7 @@ impl Builder<'_> {
         let pods = PodHealthMonitor {
             selector: workload.pods.selector.clone(),
             owner: Some(workload.owner()),
+            policy: Some(AlertPolicy::Record),
             ..Default::default()
         };
         Monitor { pod_health: Some(pods), alerts, ..named("health") }
@@ -171,7 +172,7 @@ impl Builder<'_> {
             container: self.container(),
             patterns: patterns.concat().into_iter().map(str::to_owned).collect(),
             ignore: options.ignore_log.iter().map(|pattern| escape(pattern)).collect(),
-            policy,
+            policy: Some(policy),
             ..PodLogsMonitor::default()
         };
         let monitor = |name, logs| Monitor { pod_logs: Some(logs), ..named(name) };

@@ -166,6 +166,8 @@ pub struct MonitorPlan {
     pub value: Option<Expression>,
     /// Alert rules. The last one reports a failing monitor.
     pub rules: Vec<RulePlan>,
+    /// Whether the spec leaves the policy of the default alerts unset. They then fail no cycle if a fault has caused them.
+    pub has_default_policy: bool,
     /// Whether a check or a condition of the run reads the samples.
     pub is_checked: bool,
     /// Whether the samples of each object or time series are kept separately, in addition to those of all together.
@@ -308,11 +310,10 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         .unwrap_or(if pod_leaks.is_some() { INSPECTION_INTERVAL } else { DEFAULT_INTERVAL })
         .max(Duration::from_secs(1));
     let rule_variables = with_subject.with_double("value");
-    if let Source::PodHealth(PodHealthMonitor { policy, .. }) | Source::PodLogs(PodLogsMonitor { policy, .. }) = &source
-        && *policy != AlertPolicy::Record
-        && !alerts.is_empty()
-    {
-        let problem = "must be Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
+    let policy = pod_health.as_ref().and_then(|it| it.policy).or(pod_logs.as_ref().and_then(|it| it.policy));
+    let has_default_policy = (pod_health.is_some() || pod_logs.is_some()) && policy.is_none() && alerts.is_empty();
+    if policy.is_some_and(|policy| policy != AlertPolicy::Record) && !alerts.is_empty() {
+        let problem = "must be unset or Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
         return Err(PlanError::new(format!("{path}.{}.policy", source.kind()), problem));
     }
     let alert_rules = if alerts.is_empty() { default_rules(&source) } else { alerts.clone() };
@@ -334,6 +335,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         source,
         value,
         rules,
+        has_default_policy,
         is_checked: pod_leaks.is_some(),
         keeps_subjects: false,
         is_timed: false,
@@ -404,13 +406,13 @@ fn default_rules(source: &Source) -> Vec<AlertRule> {
     };
     match source {
         Source::PodHealth(PodHealthMonitor { policy, .. }) => vec![
-            rule("OOMKilled", "pod.oomKilled", 0, Severity::Critical, *policy),
-            rule("CrashLoop", "pod.crashLoop", 0, Severity::Critical, *policy),
-            rule("Restarted", "pod.restarted", 0, Severity::Warning, *policy),
-            rule("NotReady", "!pod.ready && !pod.ended", 60, Severity::Warning, *policy),
+            rule("OOMKilled", "pod.oomKilled", 0, Severity::Critical, policy.unwrap_or(AlertPolicy::FailCycle)),
+            rule("CrashLoop", "pod.crashLoop", 0, Severity::Critical, policy.unwrap_or(AlertPolicy::FailCycle)),
+            rule("Restarted", "pod.restarted", 0, Severity::Warning, policy.unwrap_or(AlertPolicy::Record)),
+            rule("NotReady", "!pod.ready && !pod.ended", 60, Severity::Warning, policy.unwrap_or(AlertPolicy::Record)),
         ],
         Source::PodLogs(PodLogsMonitor { policy, .. }) => {
-            vec![rule("LogMatched", "log.matches > 0", 0, Severity::Critical, *policy)]
+            vec![rule("LogMatched", "log.matches > 0", 0, Severity::Critical, policy.unwrap_or(AlertPolicy::FailCycle))]
         }
         Source::Http(_) => vec![rule(
             "Unavailable",

@@ -383,6 +383,13 @@ pub fn digest(spec: &SoakRunSpec) -> String {
             body.sort_lists();
         }
     }
+    // Stored runs have `Record` from a default of their CRD, and lose it when a client applies their manifest again.
+    for monitor in &mut bound.monitors {
+        let of_logs = monitor.pod_logs.iter_mut().map(|it| &mut it.policy);
+        for policy in monitor.pod_health.iter_mut().map(|it| &mut it.policy).chain(of_logs) {
+            policy.get_or_insert(soak_api::spec::monitor::AlertPolicy::Record);
+        }
+    }
     let text = serde_json::to_vec(&bound).unwrap_or_default();
     let mut digest = String::from("sha256:");
     for byte in &Sha256::digest(&text)[..16] {

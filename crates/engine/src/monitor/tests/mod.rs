@@ -2,6 +2,7 @@
 
 mod evaluation;
 mod history;
+mod policies;
 mod subjects;
 
 use chrono::{DateTime, TimeDelta, Utc};

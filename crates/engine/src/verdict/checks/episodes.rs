@@ -44,11 +44,12 @@ pub fn ignored_times(plan: &Plan, status: &RunState) -> BTreeMap<String, Vec<Tim
 pub(super) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let periods = plan.criteria.sampling_checks().flat_map(|check| &check.time.filters).map(|filter| &filter.period);
     let periods = periods.chain(plan.monitors.iter().flat_map(|monitor| &monitor.ignored_periods));
-    if periods.clone().next().is_none() {
+    let needs_faults = plan.monitors.iter().any(|monitor| monitor.has_default_policy);
+    if periods.clone().next().is_none() && !needs_faults {
         return;
     }
     let mut current = status.current_section.as_ref().map_or(Vec::new(), |it| find(plan, status, it, context));
-    current.retain(|it| periods.clone().any(|period| period.includes(&it.phase, it.step.as_deref())));
+    current.retain(|it| needs_faults && it.step.is_some() || periods.clone().any(|period| period.includes(&it.phase, it.step.as_deref())));
     let episodes = &mut status.checks.get_or_insert_default().episodes;
     let is_same = |one: &Episode, other: &Episode| one.phase == other.phase && one.step == other.step;
     for open in episodes.iter_mut().filter(|it| it.until.is_none()) {
