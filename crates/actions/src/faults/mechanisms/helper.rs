@@ -29,6 +29,8 @@ use soak_plan::{permissions::kinds::EXEC, protocol::injection::EntryObservation}
 
 /// Time after the creation of a helper pod in which the helper can inject the fault.
 const START_TIMEOUT: TimeDelta = TimeDelta::seconds(45);
+/// Time after the creation of a second helper that didn't start until the next one is created.
+const RETRY_TIME: TimeDelta = TimeDelta::seconds(30);
 const HELPERS_DISABLED: &str = "node helpers are disabled; the administrator can enable them with nodeHelper.enabled in the Helm chart, \
      or with --helper-image, --node-helper-namespace and --node-helper-service-account";
 
@@ -289,9 +291,9 @@ fn injection_state(pod: &Pod, now: DateTime<Utc>) -> EntryObservation {
         HelperPodState::Exited(HelperExit::TargetMissing) => {
             failed(Reason::NoMatchingTarget, "the container no longer has processes".into())
         }
-        HelperPodState::Exited(HelperExit::NotStarted(message) | HelperExit::Unknown(message)) => {
-            failed(Reason::InfrastructureError, message)
-        }
+        HelperPodState::Exited(
+            HelperExit::NotStarted(message) | HelperExit::NeverRan(message) | HelperExit::Unknown(message),
+        ) => failed(Reason::InfrastructureError, message),
     }
 }
 
@@ -310,7 +312,7 @@ fn find_early_end(pod: Option<&Pod>, helper: &str, target: &str) -> Option<Entry
         HelperExit::TargetLost | HelperExit::TargetMissing => {
             ended(false, format!("the container in {target} was restarted"))
         }
-        HelperExit::Unknown(_) => ended(true, format!("{helper} has terminated")),
+        HelperExit::NeverRan(_) | HelperExit::Unknown(_) => ended(true, format!("{helper} has terminated")),
         // The readiness probe succeeded while the fault was partly injected, and the helper then failed.
         HelperExit::NotStarted(message) => {
             Some(EntryObservation::Failed { reason: Reason::InfrastructureError, message })
@@ -371,7 +373,7 @@ async fn try_revert(
         Err(EntryObservation::Retrying { message }) => return Ok(unreadable_helper(ctx, entry, message).await),
         Err(observation) => return Ok(observation),
     };
-    let observation = match pod.as_ref().map(|pod| (pod, evaluate_pod(pod))) {
+    let observation = match pod.as_ref().map(|pod| (pod, evaluate_for_revert(pod, entry.state))) {
         None if ctx.has_pending_request() => {
             return Ok(EntryObservation::Retrying { message: "an earlier request may still create the helper".into() });
         }
@@ -399,7 +401,7 @@ async fn try_revert(
         Some((_, HelperPodState::Exited(HelperExit::TargetMissing))) => {
             EntryObservation::TargetDeleted { message: "the processes no longer exist".into() }
         }
-        Some((_, HelperPodState::Exited(HelperExit::NotStarted(message)))) => {
+        Some((_, HelperPodState::Exited(HelperExit::NotStarted(message) | HelperExit::NeverRan(message)))) => {
             EntryObservation::NotInjected { reason: Reason::InfrastructureError, message }
         }
         Some((pod, HelperPodState::Active | HelperPodState::Pending { .. })) => {
@@ -415,6 +417,17 @@ async fn try_revert(
         }
     }
     Ok(observation)
+}
+
+/// Returns the state of a helper, given what the journal knows about its fault.
+fn evaluate_for_revert(pod: &Pod, journaled: EntryState) -> HelperPodState {
+    match evaluate_pod(pod) {
+        // A kubelet that restarts can reject a running pod, and then drops the status of its containers.
+        HelperPodState::Exited(HelperExit::NeverRan(message)) if journaled != EntryState::Planned => {
+            HelperPodState::Exited(HelperExit::Unknown(message))
+        }
+        state => state,
+    }
 }
 
 /// Requests a running helper to stop.
@@ -490,6 +503,14 @@ async fn revert_with_second_helper(
             target.delete_by_uid(uid(&pod), None).await?;
             retry(message)
         }
+        HelperPodState::Exited(HelperExit::NeverRan(message)) => {
+            // A full node rejects each pod at once.
+            let created = pod.creation_timestamp().map_or(0, |at| at.0.as_second());
+            if (clock::now().timestamp() - created).abs() >= RETRY_TIME.num_seconds() {
+                target.delete_by_uid(uid(&pod), None).await?;
+            }
+            retry(message)
+        }
         HelperPodState::Active => retry("a second helper is reverting the fault".into()),
         HelperPodState::Pending { message } => retry(message),
     }
@@ -533,5 +554,16 @@ mod tests {
                 EntryObservation::Injected { at: created + TimeDelta::seconds(seconds), message: String::new() };
             assert_eq!(injection_state(&pod, created + TimeDelta::seconds(10)), expected);
         }
+    }
+
+    #[test]
+    fn rejected_helper_needs_second_helper_only_after_confirmed_fault() {
+        let status = json!({"phase": "Failed", "reason": "OutOfpods"});
+        let pod = serde_json::from_value(json!({"metadata": {}, "status": status})).unwrap();
+        let message = "the helper pod did not start: OutOfpods".to_owned();
+        assert!(matches!(injection_state(&pod, clock::now()), EntryObservation::Failed { .. }));
+        let exit = |state| evaluate_for_revert(&pod, state);
+        assert_eq!(exit(EntryState::Planned), HelperPodState::Exited(HelperExit::NeverRan(message.clone())));
+        assert_eq!(exit(EntryState::Injected), HelperPodState::Exited(HelperExit::Unknown(message)));
     }
 }

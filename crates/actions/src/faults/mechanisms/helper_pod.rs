@@ -142,6 +142,8 @@ pub(crate) enum HelperExit {
     TargetMissing,
     /// The fault was not injected.
     NotStarted(String),
+    /// The pod has ended, and its status shows no start of the container. For example, the kubelet has rejected the pod.
+    NeverRan(String),
     /// The fault may still exist.
     Unknown(String),
 }
@@ -188,10 +190,32 @@ pub(crate) fn injected_at(pod: &Pod, now: DateTime<Utc>) -> DateTime<Utc> {
     DateTime::from_timestamp(started.0.as_second() + 1, 0).map_or(now, |at| at.min(now))
 }
 
+/// Returns whether the program of a container may have started.
+fn may_have_run(container: &ContainerStatus) -> bool {
+    let state = container.state.clone().unwrap_or_default();
+    let has_trace = container.container_id.as_ref().is_some_and(|id| !id.is_empty())
+        || container.restart_count > 0
+        || container.last_state.as_ref().is_some_and(|last| last.terminated.is_some());
+    let Some(terminated) = state.terminated else { return has_trace || state.running.is_some() };
+    match terminated.reason.as_deref() {
+        Some("StartError" | "ContainerCannotRun") => false,
+        // The kubelet also gives this state to a container that was still waiting when its pod ended.
+        Some("ContainerStatusUnknown") => has_trace || terminated.started_at.is_some(),
+        _ => true,
+    }
+}
+
 pub(crate) fn evaluate_pod(pod: &Pod) -> HelperPodState {
     let status = pod.status.clone().unwrap_or_default();
     let container = container_status(pod);
     let state = container.and_then(|it| it.state.clone()).unwrap_or_default();
+    let phase = status.phase.unwrap_or_default();
+    let has_ended = matches!(phase.as_str(), "Failed" | "Succeeded");
+    if (has_ended || state.terminated.is_some()) && !container.is_some_and(may_have_run) {
+        let cause = status.message.or(status.reason).or_else(|| state.terminated?.message);
+        let cause = cause.unwrap_or_else(|| "no container status".into());
+        return HelperPodState::Exited(HelperExit::NeverRan(format!("the helper pod did not start: {cause}")));
+    }
     if let Some(terminated) = state.terminated {
         let details =
             terminated.message.as_deref().map(str::trim).filter(|it| !it.is_empty()).map(|it| format!(": {it}"));
@@ -208,8 +232,7 @@ pub(crate) fn evaluate_pod(pod: &Pod) -> HelperPodState {
             }
         });
     }
-    let phase = status.phase.unwrap_or_default();
-    if matches!(phase.as_str(), "Failed" | "Succeeded") {
+    if has_ended {
         let reason = status.message.or(status.reason).unwrap_or_else(|| "no container status".into());
         return HelperPodState::Exited(HelperExit::Unknown(format!("the helper pod terminated: {reason}")));
     }

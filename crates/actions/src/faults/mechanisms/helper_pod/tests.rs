@@ -138,7 +138,8 @@ fn helper_exit_code_determines_result() {
     for code in [1, 137, 101] {
         assert!(matches!(evaluate_pod(&terminated(code)), HelperPodState::Exited(HelperExit::Unknown(_))), "{code}");
     }
-    let evicted = pod(&json!({"phase": "Failed", "reason": "Evicted", "message": "the node was low on memory"}));
+    let evicted = pod(&json!({"phase": "Failed", "reason": "Evicted", "message": "the node was low on memory",
+        "containerStatuses": [{"name": "helper", "state": {"running": {}}}]}));
     assert!(
         matches!(evaluate_pod(&evicted), HelperPodState::Exited(HelperExit::Unknown(message)) if message.contains("low on memory"))
     );
@@ -172,4 +173,26 @@ fn fault_is_active_while_helper_pod_is_ready() {
         }
     );
     assert!(matches!(evaluate_pod(&pod(&json!({"phase": "Pending"}))), HelperPodState::Pending { .. }));
+}
+
+#[test]
+fn helper_whose_container_never_started_has_injected_nothing() {
+    let never_ran =
+        |status: Value| matches!(evaluate_pod(&pod(&status)), HelperPodState::Exited(HelperExit::NeverRan(_)));
+    for reason in ["OutOfpods", "OutOfcpu", "NodeAffinity", "UnexpectedAdmissionError", "Evicted", "NodeShutdown"] {
+        assert!(never_ran(json!({"phase": "Failed", "reason": reason})), "{reason}");
+    }
+    let unknown = json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}});
+    for (mut container, expected) in [
+        (json!({"state": {"waiting": {"reason": "ImagePullBackOff"}}}), true),
+        (json!({"state": unknown}), true),
+        (json!({"state": {"terminated": {"exitCode": 128, "reason": "StartError"}}, "containerID": "c"}), true),
+        (json!({"state": unknown, "containerID": "c"}), false),
+        (json!({"state": unknown, "lastState": unknown}), false),
+        (json!({"state": {"waiting": {}}, "restartCount": 1}), false),
+        (json!({"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}), false),
+    ] {
+        container["name"] = json!("helper");
+        assert_eq!(never_ran(json!({"phase": "Failed", "containerStatuses": [container]})), expected, "{container}");
+    }
 }
