@@ -148,8 +148,7 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                     READ,
                     CHANGE.subresource("ephemeralcontainers"),
                     READ.subresource("log").checked(Check::Change),
-                    rule(GET, On::Other(Resource::CLAIM))
-                        .at_most(Optional("the fault can fill storage that other claims share")),
+                    rule(GET, On::Other(Resource::CLAIM)).at_most(Optional("the fault refuses the volumes of claims")),
                 ]
             }
         }

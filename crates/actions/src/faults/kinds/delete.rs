@@ -48,8 +48,11 @@ pub(crate) async fn entries(
         for owner in object.owner_references().iter().take(if restore { MAX_OWNERS } else { 0 }) {
             let (api_version, kind, name) = (owner.api_version.clone(), owner.kind.clone(), owner.name.clone());
             let owner = ObjectRef { api_version, kind, namespace: target.namespace.clone(), name, uid: String::new() };
-            if let Ok(owner) = ctx.resolve(&owner).await {
-                permissions.extend(permissions_for(ctx, Check::Owner, &owner)?);
+            match ctx.resolve(&owner).await {
+                Ok(owner) => permissions.extend(permissions_for(ctx, Check::Owner, &owner)?),
+                Err(failure) if failure.class.is_transient() => return Err(failure.into()),
+                // The cluster doesn't serve the kind of this owner.
+                Err(_) => {}
             }
         }
         require_permissions(ctx, &target.client, &permissions, "").await?;

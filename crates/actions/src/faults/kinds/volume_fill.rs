@@ -18,7 +18,7 @@ use soak_api::{
 };
 use soak_expr::parse_quantity;
 use soak_net::cluster::{
-    error::ApiFailure,
+    error::{ApiFailure, Class},
     object::{ObjectClient, is_path_segment},
 };
 use soak_plan::permissions::Check;
@@ -51,15 +51,9 @@ impl FaultKind for VolumeFillFault {
                     format!("--remaining-bytes={remaining}"),
                 ],
             };
-            let mut warning = String::new();
-            match read_capacity(&client, &target, volume).await? {
-                Capacity::Claimed(bytes) => task.arguments.push(format!("--claimed-bytes={bytes:.0}")),
-                Capacity::Unknown(claim) => {
-                    warning = format!(
-                        "Failed to read claim {claim}, so the fault can fill storage that other claims share; allow get on persistentvolumeclaims"
-                    );
-                }
-                Capacity::NoClaim => {}
+            if let Some(claim) = claim_name(&target, volume) {
+                let bytes = read_capacity(&client, &claim).await?;
+                task.arguments.push(format!("--claimed-bytes={bytes:.0}"));
             }
             require_permissions(
                 ctx,
@@ -72,7 +66,6 @@ impl FaultKind for VolumeFillFault {
             entries.push(JournalEntry {
                 target: object_ref(&client, pod),
                 revert: RevertAction::Fill(task),
-                warning,
                 ..JournalEntry::default()
             });
         }
@@ -80,31 +73,36 @@ impl FaultKind for VolumeFillFault {
     }
 }
 
-/// Size of a volume according to its claim.
-enum Capacity {
-    Claimed(f64),
-    /// The claim with this name can't be read.
-    Unknown(String),
-    NoClaim,
+/// Returns the name of the claim of a volume, if it has one.
+fn claim_name(target: &Target<'_>, volume: &str) -> Option<String> {
+    match target.pod_spec.volumes.iter().flatten().find(|it| it.name == volume)? {
+        Volume { persistent_volume_claim: Some(source), .. } => Some(source.claim_name.clone()),
+        Volume { ephemeral: Some(_), .. } => Some(format!("{}-{volume}", target.pod.name_any())),
+        _ => None,
+    }
 }
 
-async fn read_capacity(client: &ObjectClient, target: &Target<'_>, volume: &str) -> Result<Capacity, ApiFailure> {
-    let name = match target.pod_spec.volumes.iter().flatten().find(|it| it.name == volume) {
-        Some(Volume { persistent_volume_claim: Some(source), .. }) => source.claim_name.clone(),
-        Some(Volume { ephemeral: Some(_), .. }) => format!("{}-{volume}", target.pod.name_any()),
-        _ => return Ok(Capacity::NoClaim),
-    };
-    if !is_path_segment(&name) {
-        return Ok(Capacity::Unknown(name));
+/// Returns the capacity of a claim in bytes. Without it, the helper can't recognize storage that other claims share.
+async fn read_capacity(pod: &ObjectClient, name: &str) -> Result<f64, InjectionError> {
+    let explain =
+        |cause: &str| format!("failed to check whether other claims share the storage of claim {name}: {cause}");
+    if !is_path_segment(name) {
+        return Err(InjectionError::permanent(Reason::InvalidSpec, explain("its name is invalid")));
     }
-    let claims: Api<PersistentVolumeClaim> = Api::namespaced(client.client.clone(), &client.namespace);
-    let claim = match claims.get(&name).await.map_err(ApiFailure::from) {
+    let claims: Api<PersistentVolumeClaim> = Api::namespaced(pod.client.clone(), &pod.namespace);
+    let claim = match claims.get(name).await.map_err(ApiFailure::from) {
         Ok(claim) => claim,
-        Err(failure) if failure.class.is_transient() => return Err(failure),
-        Err(_) => return Ok(Capacity::Unknown(name)),
+        Err(failure) if failure.class == Class::Forbidden => {
+            let message = explain("allow the service account to get persistentvolumeclaims");
+            return Err(InjectionError::Temporary { reason: Reason::PermissionDenied, message });
+        }
+        Err(failure) => return Err(ApiFailure { message: explain(&failure.message), ..failure }.into()),
     };
     let capacity = claim.status.and_then(|status| parse_quantity(&status.capacity?.get("storage")?.0));
-    Ok(capacity.map_or(Capacity::Unknown(name), Capacity::Claimed))
+    capacity.ok_or_else(|| InjectionError::Temporary {
+        reason: Reason::NoMatchingTarget,
+        message: explain("it has no capacity yet; wait until it is bound"),
+    })
 }
 
 /// Returns the name of the volume to fill, or the problem with its fix.
@@ -136,6 +134,12 @@ fn find_problem(target: &Target<'_>, volume: &Volume) -> Option<&'static str> {
     if config_map.is_some() || secret.is_some() || projected.is_some() || downward_api.is_some() || image.is_some() {
         return Some("is read-only");
     }
+    let Volume { nfs, cephfs, glusterfs, azure_file, quobyte, csi, flex_volume, .. } = volume;
+    let is_export =
+        nfs.is_some() || cephfs.is_some() || glusterfs.is_some() || azure_file.is_some() || quobyte.is_some();
+    if is_export || csi.is_some() || flex_volume.is_some() {
+        return Some("has no claim whose capacity shows that other pods don't share its storage; use a claim");
+    }
     let in_memory = empty_dir.as_ref().filter(|it| it.medium.as_deref() == Some("Memory"));
     match in_memory.and_then(|it| parse_quantity(&it.size_limit.as_ref()?.0)) {
         _ if in_memory.is_none() => (empty_dir.is_some() || host_path.is_some())
@@ -151,6 +155,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::faults::tests::with_fault;
 
     #[test]
     fn only_volume_with_separate_space_is_filled() {
@@ -160,6 +165,7 @@ mod tests {
             {"name": "unlimited", "emptyDir": {"medium": "Memory"}},
             {"name": "large", "emptyDir": {"medium": "Memory", "sizeLimit": "1Gi"}},
             {"name": "config", "configMap": {"name": "a"}},
+            {"name": "export", "nfs": {"server": "a", "path": "/"}},
             {"name": "data", "persistentVolumeClaim": {"claimName": "a"}},
         ]);
         let mounts: Vec<_> =
@@ -176,9 +182,31 @@ mod tests {
             ("unlimited", "sizeLimit"),
             ("large", "memory limit"),
             ("config", "read-only"),
+            ("export", "use a claim"),
             ("date", "one of: data"),
         ] {
             assert!(choose_volume(&target, Some(name)).unwrap_err().contains(cause), "{name}");
+        }
+    }
+
+    #[tokio::test]
+    async fn claim_of_unknown_capacity_is_refused() {
+        let failure =
+            |code: u16, reason: &str| json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason});
+        for (response, expected) in [
+            (failure(403, "Forbidden"), "get persistentvolumeclaims"),
+            (failure(404, "NotFound"), "failed to check"),
+            (json!({"metadata": {}, "status": {}}), "no capacity"),
+            (json!({"metadata": {}, "status": {"capacity": {"storage": "1Ki"}}}), "Ok(1024.0)"),
+        ] {
+            let spec = json!({"target": {"name": "db"}, "volumeFill": {}});
+            let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db", "namespace": "n"}});
+            let read = async |ctx: &FaultContext<'_>| {
+                let client = object_client(ctx, &serde_json::from_value(pod).unwrap()).await.unwrap();
+                format!("{:?}", read_capacity(&client, "data").await)
+            };
+            let result = with_fault(spec, move |_| response.clone(), read).await;
+            assert!(result.contains(expected), "{result}");
         }
     }
 }
