@@ -6,6 +6,7 @@ mod functions;
 mod go;
 mod jvm;
 mod node;
+mod node_options;
 mod recognition;
 mod signal;
 mod thread_dump;
@@ -79,7 +80,7 @@ impl Client {
                 Err(Obstacle::impossible(format!("it needs forced collections, but {reason}")))
             }
             (Self::Jvm(attach), Collections::Allowed) => attach.connect(process).await,
-            (Self::Node(debugger), Collections::Allowed) => debugger.connect(process, config).await,
+            (Self::Node(debugger), Collections::Allowed) => debugger.connect(process, config.has_host_network).await,
         }
     }
 

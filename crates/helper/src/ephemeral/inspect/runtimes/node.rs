@@ -19,8 +19,9 @@ use tokio_tungstenite::{
 };
 
 use super::{
-    super::{descriptors, http, protocol::Config, tracker::Snapshot},
+    super::{descriptors, http, tracker::Snapshot},
     Heap, Obstacle,
+    node_options::DebugOptions,
     signal::Opener,
     v8, v8_cpu,
 };
@@ -35,15 +36,19 @@ const SAMPLING_BYTES: u32 = 128 << 10;
 const EXITING: &str = "NodeRuntime.waitingForDisconnect";
 /// Time to close the port. The debugger doesn't respond to that request, and waits for the end of the session.
 const CLOSE_TIME: Duration = Duration::from_secs(2);
+/// Key of a hidden property of `process`, which has the inode of the port that an inspector has opened. If that inspector is killed, the
+/// property lets its successor distinguish the port from one that the program or a user has opened.
+const MARK: &str = "Symbol.for('soak.dev/debugger')";
 const NO_DEBUGGER: &str =
     "Node.js doesn't open its debugger on SIGUSR1; start it with --inspect, or set forceCollections: false";
-const OPEN_TO_NETWORK: &str = "the debugger of Node.js would be open to the network; remove --inspect-port";
+const OPEN_TO_NETWORK: &str =
+    "the debugger of Node.js would be open to the network; remove the host from --inspect-port or --inspect";
 
 /// Client for the debugger of a process.
 pub(super) struct Debugger {
     session: Option<Session>,
     pub(super) opener: Opener,
-    /// Port that the inspector has opened, and so must close.
+    /// Port that this inspector or an earlier one has opened, and that this one must close.
     opened: Option<Socket>,
     /// Whether the options of the program let the debugger listen on other addresses than loopback.
     is_exposed: bool,
@@ -95,20 +100,27 @@ impl Debugger {
     }
 
     /// Starts a session, unless there is one.
-    pub(super) async fn connect(&mut self, process: &Process, config: &Config) -> Result<(), Obstacle> {
+    pub(super) async fn connect(&mut self, process: &Process, has_host_network: bool) -> Result<(), Obstacle> {
         if self.session.is_some() {
             return Ok(());
         }
         if self.is_exposed {
             return Err(Obstacle::impossible(OPEN_TO_NETWORK));
         }
-        let server = self.find_server(process, config).await?;
+        let server = self.find_server(process, has_host_network).await?;
         let mut session = Session::open(server.address()).await?;
+        if self.opened.is_none() && session.has_mark(server).await? {
+            self.opened = Some(server);
+        }
+        // A program can hide its options, for example with `process.title`.
         if self.opened.is_some() && !server.local.ip().is_loopback() {
             self.is_exposed = true;
             self.opened = None;
             session.close_port().await;
             return Err(Obstacle::impossible(OPEN_TO_NETWORK));
+        }
+        if self.opened.is_some() {
+            session.set_mark(server).await?;
         }
         session.call::<IgnoredAny>("NodeRuntime.notifyWhenWaitingForDisconnect", json!({"enabled": true})).await?;
         self.session = Some(session);
@@ -116,7 +128,7 @@ impl Debugger {
     }
 
     /// Returns the port of the debugger, and lets the process open it if necessary.
-    async fn find_server(&mut self, process: &Process, config: &Config) -> Result<Socket, Obstacle> {
+    async fn find_server(&mut self, process: &Process, has_host_network: bool) -> Result<Socket, Obstacle> {
         let before = descriptors::servers(process)
             .map_err(|error| io::Error::other(format!("failed to read Node.js: {error}")))?;
         self.opened.take_if(|opened| !before.contains(opened));
@@ -124,7 +136,19 @@ impl Debugger {
         {
             return Ok(server);
         }
-        if config.has_host_network {
+        let options = DebugOptions::read(process)
+            .map_err(|error| io::Error::other(format!("failed to read the options of Node.js: {error}")))?;
+        for server in &before {
+            let is_named = options.ports.contains(&server.local.port());
+            let may_be_chosen = options.ports.contains(&0) && server.local.ip().is_loopback();
+            if (is_named || may_be_chosen) && find_url(server.address()).await.is_ok() {
+                return Ok(*server);
+            }
+        }
+        if options.is_exposed {
+            return Err(Obstacle::impossible(OPEN_TO_NETWORK));
+        }
+        if has_host_network {
             return Err(Obstacle::impossible(
                 "the debugger of Node.js would be open to the node, because of hostNetwork",
             ));
@@ -245,8 +269,21 @@ impl Session {
         Ok(Self { socket, last_id: 0, is_sampling: false })
     }
 
+    async fn set_mark(&mut self, server: Socket) -> io::Result<()> {
+        let inode = server.inode;
+        let define = format!("void Object.defineProperty(process, {MARK}, {{value: {inode}, configurable: true}})");
+        self.call::<IgnoredAny>("Runtime.evaluate", evaluation(&define)).await.map(drop)
+    }
+
+    async fn has_mark(&mut self, server: Socket) -> io::Result<bool> {
+        let compare = format!("Number(process[{MARK}] === {})", server.inode);
+        let evaluated: Evaluated = self.call("Runtime.evaluate", evaluation(&compare)).await?;
+        Ok(evaluated.result.value.is_some_and(|value| value > 0.0))
+    }
+
     async fn close_port(mut self) {
-        _ = timeout(CLOSE_TIME, self.call::<IgnoredAny>("Runtime.evaluate", evaluation("process._debugEnd()"))).await;
+        let close = evaluation(&format!("delete process[{MARK}]; process._debugEnd()"));
+        _ = timeout(CLOSE_TIME, self.call::<IgnoredAny>("Runtime.evaluate", close)).await;
     }
 
     /// Returns the result of a request that must not be rejected.
@@ -281,4 +318,72 @@ impl Session {
 
 fn evaluation(expression: &str) -> Value {
     json!({"expression": expression, "includeCommandLineAPI": true})
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        io::{BufRead, BufReader},
+        process::{Child, Command, Stdio},
+    };
+
+    use super::*;
+    use crate::ephemeral::target;
+
+    /// Node.js that runs until this value is dropped.
+    struct Node {
+        child: Child,
+        process: Process,
+    }
+
+    impl Node {
+        fn start(arguments: &[&str], node_options: &str) -> Self {
+            let mut command = Command::new("node");
+            command.args(arguments).args(["-e", "console.log(); setTimeout(() => {}, 120000)"]);
+            let mut child = command.env("NODE_OPTIONS", node_options).stdout(Stdio::piped()).spawn().unwrap();
+            BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
+            let process = target::processes("").into_iter().find(|it| it.pid == child.id()).unwrap();
+            Self { child, process }
+        }
+
+        fn count_ports(&self) -> usize {
+            descriptors::servers(&self.process).unwrap().len()
+        }
+
+        async fn connect(&self) -> Debugger {
+            let mut debugger = Debugger::new();
+            debugger.connect(&self.process, false).await.unwrap();
+            debugger
+        }
+    }
+
+    impl Drop for Node {
+        fn drop(&mut self) {
+            _ = self.child.kill();
+            _ = self.child.wait();
+        }
+    }
+
+    #[tokio::test]
+    #[ignore = "needs Node.js"]
+    async fn debugger_that_would_be_exposed_gets_no_signal() {
+        for (arguments, node_options) in [(&["--inspect-port", "0.0.0.0:0"][..], ""), (&[], "--debug_port=0.0.0.0:0")] {
+            let (node, mut debugger) = (Node::start(arguments, node_options), Debugger::new());
+            assert_eq!(debugger.connect(&node.process, false).await.unwrap_err().message, OPEN_TO_NETWORK);
+            assert!(!debugger.is_exposed && node.count_ports() == 0, "the port was never open");
+        }
+    }
+
+    #[tokio::test]
+    #[ignore = "needs Node.js"]
+    async fn successor_closes_only_debugger_that_inspector_opened() {
+        for (option, expected) in [("--inspect-port=0", 0), ("--inspect=0", 1)] {
+            let node = Node::start(&[option], "");
+            drop(node.connect().await);
+            assert_eq!(node.count_ports(), 1);
+            node.connect().await.close().await;
+            tokio::time::sleep(CLOSE_TIME).await;
+            assert_eq!(node.count_ports(), expected, "{option}");
+        }
+    }
 }
