@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::controller::watched::metadata;
 use soak_api::{
-    Condition, ConditionStatus, FailureInjection, SoakRun, SoakSchedule, SoakSearch,
+    Condition, ConditionStatus, FailureInjection, Reason, SoakRun, SoakSchedule, SoakSearch,
     names::{FINALIZER, OPERATOR_FIELD_MANAGER, condition_type},
     status::condition,
 };
@@ -83,18 +83,33 @@ struct SpecFields {
 #[serde(rename_all = "camelCase", default)]
 struct StatusFields {
     phase: String,
+    reason: Reason,
     message: String,
     finished_at: Option<String>,
     next_schedule_time: Option<DateTime<Utc>>,
     conditions: Vec<Condition>,
 }
 
-/// Runs and injections that did not finish in time.
+/// Reason why the operator must not be uninstalled yet.
 #[derive(Debug, thiserror::Error)]
-#[error("these runs and injections did not finish within {} s:\n  {}", .timeout.as_secs(), .remaining.join("\n  "))]
-pub struct Unfinished {
-    timeout: Duration,
+pub enum AbortError {
+    #[error("these runs and injections did not finish within {} s:\n  {}", .timeout.as_secs(), .remaining.join("\n  "))]
+    Unfinished { timeout: Duration, remaining: Vec<String> },
+    #[error(
+        "these injections have left their faults behind:\n  {}\nrestore the old values from status.journal of each injection, delete the \
+         injection, and repeat the command",
+        .injections.join("\n  ")
+    )]
+    LeftBehind { injections: Vec<String> },
+}
+
+/// Descriptions of the objects that prevent the uninstallation.
+#[derive(Default)]
+struct Obstacles {
+    /// Objects for which it is worth waiting.
     remaining: Vec<String>,
+    /// Injections whose faults only a user can revert.
+    left_behind: Vec<String>,
 }
 
 /// Aborts all searches, runs and injections of one namespace, or of all namespaces, and waits until the operator has finished them and no
@@ -102,12 +117,12 @@ pub struct Unfinished {
 ///
 /// # Errors
 ///
-/// Returns the remaining objects if they don't finish within `timeout`.
-pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Duration) -> Result<(), Unfinished> {
+/// Returns the remaining objects if they don't finish within `timeout`, or else the injections that have left their faults behind.
+pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Duration) -> Result<(), AbortError> {
     let deadline = Instant::now() + timeout;
     let mut quiet_at = Instant::now() + QUIET_TIME;
     loop {
-        let mut remaining = Vec::new();
+        let mut obstacles = Obstacles::default();
         // Searches create runs, and runs create injections.
         let kinds = [
             ApiResource::erase::<SoakSearch>(&()),
@@ -116,16 +131,19 @@ pub async fn abort_all(client: &Client, namespace: Option<&str>, timeout: Durati
             ApiResource::erase::<SoakSchedule>(&()),
         ];
         for kind in kinds {
-            if let Err(error) = abort_kind(client, namespace, &kind, &mut remaining).await {
-                remaining.push(format!("failed to list {}.{}: {error}", kind.plural, kind.group));
+            if let Err(error) = abort_kind(client, namespace, &kind, &mut obstacles).await {
+                obstacles.remaining.push(format!("failed to list {}.{}: {error}", kind.plural, kind.group));
             }
         }
+        let Obstacles { remaining, left_behind } = obstacles;
         let now = Instant::now();
         if !remaining.is_empty() {
             if now >= deadline {
-                return Err(Unfinished { timeout, remaining });
+                return Err(AbortError::Unfinished { timeout, remaining });
             }
             quiet_at = now + QUIET_TIME;
+        } else if !left_behind.is_empty() {
+            return Err(AbortError::LeftBehind { injections: left_behind });
         } else if now >= quiet_at {
             return Ok(());
         }
@@ -139,7 +157,7 @@ async fn abort_kind(
     client: &Client,
     namespace: Option<&str>,
     kind: &ApiResource,
-    remaining: &mut Vec<String>,
+    Obstacles { remaining, left_behind }: &mut Obstacles,
 ) -> kube::Result<()> {
     let all: Api<Item> = match namespace {
         Some(namespace) => Api::namespaced_with(client.clone(), namespace, kind),
@@ -171,6 +189,10 @@ async fn abort_kind(
             } else if has_finalizer(object) {
                 let StatusFields { phase, message, .. } = object.status.clone().unwrap_or_default();
                 remaining.push(format!("{title}: {phase}: {message}"));
+            } else if kind.kind == FailureInjection::kind(&())
+                && let Some(status) = object.status.as_ref().filter(|status| status.reason == Reason::LeftBehind)
+            {
+                left_behind.push(format!("{title}: {}", status.message));
             }
         }
     }
@@ -343,5 +365,15 @@ mod tests {
             }
         });
         assert!(abort_all(&client, None, Duration::from_mins(1)).await.is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn abort_all_fails_and_names_injection_that_left_fault_behind() {
+        let status = |reason: &str| json!({"phase": "Failed", "reason": reason, "message": "cause", "finishedAt": "2026-12-01T00:00:00Z"});
+        let objects = vec![injection("left", &status("LeftBehind")), injection("reverted", &status("NotRecovered"))];
+        let (client, _) = cluster(objects, |injection| injection["metadata"]["finalizers"] = json!([]));
+        let error = abort_all(&client, None, Duration::from_mins(4)).await.unwrap_err().to_string();
+        assert!(error.contains("FailureInjection team/left: cause\nrestore the old values"), "{error}");
+        assert!(!error.contains("team/reverted"), "{error}");
     }
 }

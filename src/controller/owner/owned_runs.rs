@@ -172,4 +172,20 @@ mod tests {
             "a run that was deleted during an outage of the watch is no longer owned"
         );
     }
+
+    #[test]
+    fn owner_sees_fault_that_any_attempt_left_behind() {
+        use soak_api::checkpoint::{RunPhase, RunState};
+        let failed = RunState { phase: RunPhase::Failed, attempt: 2, ..RunState::default() };
+        for (status, expected) in [
+            (RunState { unreverted_injections: vec!["patch".into()], ..failed.clone() }, true),
+            (RunState { has_earlier_fault: true, ..failed.clone() }, true),
+            (failed, false),
+        ] {
+            let owner = json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule", "name": "s", "uid": "s", "controller": true});
+            let run = json!({"metadata": {"name": "a", "ownerReferences": [owner]}, "status": status});
+            let run: CachedRun = serde_json::from_value(run).unwrap();
+            assert_eq!(run.observation().unwrap().has_left_fault, expected);
+        }
+    }
 }

@@ -39,6 +39,7 @@ struct ScheduledRun {
     scheduled_at: Option<DateTime<Utc>>,
     finished_at: Option<DateTime<Utc>>,
     history: History,
+    has_left_fault: bool,
     aborting: bool,
     /// Whether the run has finished, but its next run attempt is about to start.
     awaits_rerun: bool,
@@ -91,6 +92,9 @@ impl Watched for SoakRun {
 impl ScheduledRun {
     fn of(metadata: &ReadMetadata, spec: &RawJson, status: &RawJson, phase: RunPhase) -> Self {
         let kind = SoakRun::kind(&());
+        // Only the checkpoint names the injections whose faults remain.
+        let has_left_fault = phase.is_final()
+            && soak_api::limits::parse::<RunState>(&*status.0).is_ok_and(|state| state.has_left_fault());
         let spec = spec.read_upgraded_fields(renames::table::spec(&kind));
         let status = status.read_upgraded_fields(renames::table::status(&kind));
         let [requested, current] = [&spec, &status].map(|it| it.rerun_token.as_str().unwrap_or_default());
@@ -103,6 +107,7 @@ impl ScheduledRun {
                 &status.reason.as_str().unwrap_or_default().into(),
                 status.joins_baseline == true,
             ),
+            has_left_fault,
             aborting: spec.abort == true,
             awaits_rerun: phase.is_final() && requested != current,
         }
@@ -134,6 +139,7 @@ impl CachedRun {
             finished_at: schedule.finished_at,
             scheduled_at: schedule.scheduled_at,
             history: schedule.history,
+            has_left_fault: schedule.has_left_fault,
             aborting: schedule.aborting,
             deleting: self.metadata.deletion_timestamp.is_some(),
         })

@@ -342,6 +342,9 @@ pub struct RunState {
     /// Names of the injections whose faults remain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unreverted_injections: Vec<String>,
+    /// Whether an earlier run attempt has left a fault behind. The run still owns that injection.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_earlier_fault: bool,
     /// Number of cycles that have tested each fault, by `PHASE/STEP`. A fault appears after its step has started for the first time.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tested_faults: BTreeMap<String, u32>,
@@ -418,6 +421,11 @@ pub(crate) const fn is_zero(value: &u32) -> bool {
 }
 
 impl RunState {
+    /// Returns whether any run attempt has left a fault behind. Only a user may delete such a run, because its injections have the old values.
+    pub const fn has_left_fault(&self) -> bool {
+        self.has_earlier_fault || !self.unreverted_injections.is_empty()
+    }
+
     /// Returns the step attempts that may be running in a cluster.
     pub fn live_steps(&self) -> Vec<StepKey> {
         let Some(section) = &self.current_section else { return Vec::new() };

@@ -188,7 +188,8 @@ fn prepare_attempt(digest: &str, status: &mut RunState, context: &mut Context<'_
         // The next attempt may have no monitors or no object store.
         let mut conditions = std::mem::take(&mut status.conditions);
         conditions.retain(|it| ![condition_type::ALERTING, condition_type::RECORDS_STORED].contains(&&*it.type_));
-        *status = RunState { attempt: status.attempt, conditions, mutex, ..RunState::default() };
+        let has_earlier_fault = status.has_left_fault();
+        *status = RunState { attempt: status.attempt, conditions, mutex, has_earlier_fault, ..RunState::default() };
     }
     if context.is_deleting() && (!has_finalizer || status.started_at.is_none()) {
         // The run has changed nothing in a cluster, so no cleanup is needed.
@@ -227,7 +228,7 @@ fn advance_finished(status: &RunState, has_finalizer: bool, context: &mut Contex
     if let (Some(ttl), Some(finished)) = (context.run.spec.ttl_after_finished, status.finished_at)
         && !context.is_deleting()
         && is_notified
-        && status.unreverted_injections.is_empty()
+        && !status.has_left_fault()
         && !checks::baseline::is_needed_by_schedule(context.run, status)
         && context.has_reached(finished + ttl.as_chrono())
     {

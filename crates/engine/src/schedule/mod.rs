@@ -45,6 +45,8 @@ pub struct RunObservation {
     pub scheduled_at: Option<DateTime<Utc>>,
     /// Group to which the run belongs once it has finished.
     pub history: History,
+    /// Whether the run has finished, and owns an injection whose fault was not reverted.
+    pub has_left_fault: bool,
     pub aborting: bool,
     pub deleting: bool,
 }

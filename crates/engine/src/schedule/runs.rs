@@ -73,7 +73,8 @@ impl ScheduleMachine<'_> {
         self.emit_event(type_, event::RUN_ENDED, format!("Run {} finished: {}", run.name, run.phase.as_str()));
     }
 
-    /// Requests the deletion of the oldest finished runs. The run in `baseline.run` is never deleted.
+    /// Requests the deletion of the oldest finished runs. The run in `baseline.run` and runs that have left a fault
+    /// behind are never deleted, and don't count.
     pub(super) fn delete_old_runs(&mut self) {
         let spec = &self.schedule.spec;
         let baseline = &spec.run_template.spec["criteria"]["baseline"]["run"];
@@ -82,11 +83,10 @@ impl ScheduleMachine<'_> {
             (History::DryRuns, spec.successful_runs_history_limit),
             (History::Failed, spec.failed_runs_history_limit),
         ] {
-            let finished = self
-                .observation
-                .runs
-                .iter()
-                .filter(|run| run.phase.is_final() && !run.deleting && *baseline != run.name);
+            let finished =
+                self.observation.runs.iter().filter(|run| {
+                    run.phase.is_final() && !run.deleting && !run.has_left_fault && *baseline != run.name
+                });
             let mut matching: Vec<&RunObservation> = finished.filter(|run| run.history == history).collect();
             matching.sort_by_key(|run| std::cmp::Reverse(sort_key(run)));
             let old = matching.into_iter().skip(usize::try_from(limit).unwrap_or(usize::MAX));

@@ -368,3 +368,15 @@ fn impossible_date_has_no_next_time() {
     assert_eq!((never.next(at("26T00:00:00")), never.previous(at("26T00:00:00"))), (None, None));
     assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
 }
+
+#[test]
+fn run_that_left_fault_behind_is_not_deleted() {
+    let mut world = World::new(&json!({"failedRunsHistoryLimit": 1, "schedule": "0 * * * *"}));
+    for hour in [13, 14, 15] {
+        let name = format!("nightly-20261125{hour}00");
+        world.advance_to(&format!("25T{hour}:00:00"));
+        world.run(&name).has_left_fault = hour == 13;
+        world.finish_run(&name, RunPhase::Failed);
+    }
+    assert_eq!(world.deleted_runs, ["nightly-202611251400"]);
+}

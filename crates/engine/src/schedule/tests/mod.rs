@@ -148,6 +148,7 @@ impl World {
             finished_at: None,
             scheduled_at,
             history: History::Failed,
+            has_left_fault: false,
             aborting: false,
             deleting: false,
         });

@@ -243,7 +243,9 @@ fn has_finalizer(run: &SoakRun) -> bool {
 }
 
 fn needs_roles(run: &SoakRun) -> bool {
-    is_active(run) || has_finalizer(run) || run.status.as_ref().is_some_and(|it| !it.unreverted_injections.is_empty())
+    is_active(run)
+        || has_finalizer(run)
+        || run.status.as_ref().is_some_and(soak_api::checkpoint::RunState::has_left_fault)
 }
 
 /// Returns whether a part of a spec names a workload.
