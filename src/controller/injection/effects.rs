@@ -295,6 +295,7 @@ impl InjectionReconciler<'_> {
                 | Some(
                     EntryObservation::Retrying { .. }
                     | EntryObservation::Terminating { .. }
+                    | EntryObservation::RollingBack { .. }
                     | EntryObservation::ClusterChanged { .. },
                 ) => true,
                 Some(EntryObservation::Ended { .. }) => task == Task::Revert,

@@ -1,6 +1,6 @@
 //! The gate of `init --new-image`, with short periods.
 
-use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use kube::{Api, api::Patch};
 use serde_json::json;
 
@@ -27,7 +27,7 @@ async fn start(namespace: &Namespace, period: &str) -> Operator {
     namespace.apply(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "shop"}, "spec": spec})).await;
     let arguments =
         ["init", "deploy/shop", "--new-image=localhost/etcd:1", "--path=/items", "--path=/cart", "--rate=10"];
-    let manifests = soak(namespace, &arguments).0.replace("duration: 40s", "duration: 1s");
+    let manifests = soak(namespace, &arguments).0.replace("duration: 45s", "duration: 1s");
     apply_all(namespace, &manifests.replace("duration: 2m10s", &format!("duration: {period}"))).await;
     operator
 }
@@ -40,6 +40,14 @@ async fn release_that_renames_field_fails_with_its_path() {
         namespace.wait_until("shop", "reached a period", |run| is_running(run, step)).await;
     }
     assert_eq!(phase(&namespace.wait_until_finished("shop").await), RunPhase::Failed);
+    let sets = Api::<ReplicaSet>::namespaced(namespace.client.clone(), &namespace.name);
+    let sets = sets.list(&kube::api::ListParams::default()).await.unwrap();
+    let images: Vec<_> =
+        sets.iter().map(|set| json!(set)["spec"]["template"]["spec"]["containers"][0]["image"].take()).collect();
+    assert_eq!(
+        images, ["localhost/busybox:1"; 2],
+        "only the revisions before and after the restart remain for a rollout undo"
+    );
     let report = directory(&namespace).join("report");
     let verdict = verdict(&namespace, &["shop", "--report", report.to_str().unwrap()]);
     assert!(

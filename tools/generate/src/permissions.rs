@@ -83,6 +83,7 @@ const fn condition(when: When) -> &'static str {
         When::RespectsBudget => "With `withinBudget`, ",
         When::Restores => "With `restore`, ",
         When::RollsStatefulSet => "For the pod template of a StatefulSet, ",
+        When::RollsDeployment => "For the pod template of a Deployment, ",
         When::ListsPeers => "With `peerSelector`, `outgoing` or the mode `NetworkPolicy`, ",
         When::HasPeerService => "With `peerService`, in its namespace, ",
         When::InContainer => "With the scope `Container`, ",

@@ -172,7 +172,8 @@ pub async fn revert(ctx: &FaultContext<'_>, entry: &JournalEntry) -> EntryObserv
     let mut observation = match &entry.revert {
         RevertAction::Nothing => mechanisms::deletion::check_deleted(ctx, entry).await,
         RevertAction::Fields { subresource, fields, managers } => {
-            mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await
+            let reverted = mechanisms::fields::revert(ctx, entry, subresource, fields, managers).await;
+            Box::pin(mechanisms::revisions::clean_up(ctx, entry, fields, reverted)).await
         }
         RevertAction::Restore { manifest } => mechanisms::restore::revert(ctx, entry, manifest).await,
         RevertAction::Created(object) => match mechanisms::dose::collect(ctx, &entry.target, object).await {

@@ -49,7 +49,14 @@ impl InjectionMachine<'_> {
     pub(super) fn report_revert(&mut self) {
         let (fault, unrestored) = (&self.status.fault, self.describe_unrestored());
         if self.has_reverted() {
-            let message = format!("Reverted {fault} on {}{unrestored}", self.status.target_summary);
+            let has_remark = |entry: &&JournalEntry| {
+                matches!(entry.revert, RevertAction::Fields { .. })
+                    && entry.state == EntryState::Reverted
+                    && !entry.message.is_empty()
+            };
+            let remark = self.status.journal.iter().find(has_remark).map(|entry| format!("; {}", entry.message));
+            let message =
+                format!("Reverted {fault} on {}{unrestored}{}", self.status.target_summary, remark.unwrap_or_default());
             self.emit_event(ObjectEventType::Normal, event::REVERTED, message);
         } else if !self.has_ended_by_client()
             && self.status.journal.iter().any(|entry| entry.state == EntryState::Superseded)

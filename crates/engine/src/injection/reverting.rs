@@ -21,6 +21,9 @@ const REMOVAL_CONFIRMATION_TIME: TimeDelta = TimeDelta::seconds(5);
 /// Time that the operator tries to revert a fault on a cluster after its credentials changed to another cluster.
 const REPLACED_CLUSTER_TIMEOUT: TimeDelta = TimeDelta::minutes(15);
 
+/// Time that a deleted injection waits for the rollback of a Deployment. A run waits two minutes for the deletion of its injections.
+const ROLLBACK_TIMEOUT: TimeDelta = TimeDelta::seconds(90);
+
 /// Returns whether the result of a revert shows that the fault was active.
 fn proves_injection(revert: &RevertAction, result: EntryState) -> bool {
     match revert {
@@ -46,7 +49,8 @@ impl InjectionMachine<'_> {
             self.is_deleting() && self.status.revert_started_at.is_some_and(|since| since + TOXIPROXY_TIMEOUT <= now);
         let is_expired = self.status.revert_started_at.is_some_and(|since| now >= since + REPLACED_CLUSTER_TIMEOUT);
         let is_confirmed = self.status.revert_started_at.is_some_and(|since| now >= since + REMOVAL_CONFIRMATION_TIME);
-        let mut pending = Vec::new();
+        let awaits_rollback = self.awaits_rollback();
+        let (mut pending, mut rolling_back) = (Vec::new(), Vec::new());
         let mut is_refused = false;
         for (index, entry) in self.status.journal.iter_mut().enumerate().filter(|(_, entry)| !entry.state.is_final()) {
             let (state, message) = match (&entry.revert, self.observations.entries.get(&index)) {
@@ -62,7 +66,14 @@ impl InjectionMachine<'_> {
                 }
                 (_, Some(EntryObservation::NotInjected { message, .. })) => (EntryState::NotInjected, message.as_str()),
                 (RevertAction::Nothing, _) => (EntryState::Reverted, ""),
-                (_, Some(EntryObservation::Reverted { message })) => (EntryState::Reverted, message.as_str()),
+                (_, Some(EntryObservation::RollingBack { .. })) if awaits_rollback => {
+                    entry.reverted_at.get_or_insert(now);
+                    rolling_back.push(index);
+                    continue;
+                }
+                (_, Some(EntryObservation::Reverted { message } | EntryObservation::RollingBack { message })) => {
+                    (EntryState::Reverted, message.as_str())
+                }
                 (_, Some(EntryObservation::HelperExited { at, has_lost_target, figures })) => {
                     entry.figures = figures.as_deref().cloned();
                     // The clock of the node can be wrong.
@@ -110,9 +121,25 @@ impl InjectionMachine<'_> {
         }
         if !pending.is_empty() {
             self.report_failing_revert(is_refused);
-            self.effects.extend(pending.into_iter().map(InjectionEffect::Revert));
-            return;
         }
+        pending.append(&mut rolling_back);
+        if pending.is_empty() {
+            self.end_revert();
+        }
+        self.effects.extend(pending.into_iter().map(InjectionEffect::Revert));
+    }
+
+    /// Returns whether the revert still waits for a rollback. Only a deleted injection does, because the wait would delay a recovery.
+    fn awaits_rollback(&mut self) -> bool {
+        let is_rolling_back =
+            self.observations.entries.values().any(|it| matches!(it, EntryObservation::RollingBack { .. }));
+        let since = self.status.revert_started_at.unwrap_or(self.now);
+        is_rolling_back && self.is_deleting() && !self.has_reached(since + ROLLBACK_TIMEOUT)
+    }
+
+    /// Continues after all entries of the journal have become final.
+    fn end_revert(&mut self) {
+        let now = self.now;
         if let Some(entry) = self.status.journal.iter().find(|entry| entry.state == EntryState::LeftBehind) {
             let message = format!("The fault remains on {}: {}", entry.target.title(), entry.message);
             return self.finish(InjectionPhase::Failed, Reason::LeftBehind, &message);

@@ -75,6 +75,7 @@ fn applies(when: When, fault: &Value, target: &Value) -> bool {
         When::RespectsBudget => fault["withinBudget"] == true,
         When::Restores => fault["restore"] == true,
         When::RollsStatefulSet => target["kind"] == "StatefulSet" && fault["patch"].to_string().contains("template"),
+        When::RollsDeployment => target["kind"] == "Deployment" && fault["patch"].to_string().contains("template"),
         When::ListsPeers => uses_policy || has_outgoing_peers || !fault["peerSelector"].is_null(),
         When::HasOutgoingPeers => has_outgoing_peers,
         When::UsesContainer => uses_container,

@@ -108,6 +108,10 @@ pub const fn for_fault(kind: FaultType) -> &'static [Rule] {
                         .when(When::RollsStatefulSet)
                         .at_most(Expected)
                         .checked(Check::Rollback),
+                    rule(&["list", "delete"], On::Other(Resource::REPLICA_SET))
+                        .when(When::RollsDeployment)
+                        .at_most(Optional("kubectl rollout undo returns to the patched revision"))
+                        .checked(Check::Revisions),
                 ]
             }
         }

@@ -61,6 +61,7 @@ impl Resource {
         Self { api_version: "discovery.k8s.io/v1", kind: "EndpointSlice", plural: "endpointslices" };
     pub(super) const BUDGET: Self =
         Self { api_version: "policy/v1", kind: "PodDisruptionBudget", plural: "poddisruptionbudgets" };
+    pub(super) const REPLICA_SET: Self = Self { api_version: "apps/v1", kind: "ReplicaSet", plural: "replicasets" };
     pub(super) const JOB: Self = Self { api_version: "batch/v1", kind: "Job", plural: "jobs" };
     pub(super) const NETWORK_POLICY: Self =
         Self { api_version: "networking.k8s.io/v1", kind: "NetworkPolicy", plural: "networkpolicies" };
@@ -88,6 +89,7 @@ pub enum When {
     RespectsBudget,
     Restores,
     RollsStatefulSet,
+    RollsDeployment,
     ListsPeers,
     HasPeerService,
     InContainer,
@@ -108,6 +110,8 @@ pub enum Check {
     Owner,
     /// Whether it may replace the pods of a `StatefulSet`.
     Rollback,
+    /// Whether it may delete the revisions that it creates in a Deployment.
+    Revisions,
     /// Whether it may start a canary pod.
     Canary,
 }

@@ -26,6 +26,7 @@ pub(super) fn add(collector: &mut Collector<'_>) {
     collector.add(&["create"], &pods.subresource("eviction"));
     collector.add(MANAGE, &Objects::of("v1", "Service"));
     collector.add(&["get"], &Objects::of("v1", "Service").subresource("proxy"));
+    collector.add(&["list", "delete"], &Objects::of("apps/v1", "ReplicaSet"));
     for kind in ["ConfigMap", "Secret"] {
         collector.add(&["get"], &Objects::of("v1", kind));
     }

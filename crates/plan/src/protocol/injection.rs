@@ -105,6 +105,10 @@ pub enum EntryObservation {
     ClusterChanged {
         message: String,
     },
+    /// The fault is reverted, but its revision can be deleted only after the workload has replaced its pods.
+    RollingBack {
+        message: String,
+    },
     /// The API server rejects the previous state, although the target has not changed. A user must act.
     Refused {
         message: String,
@@ -140,6 +144,7 @@ impl EntryObservation {
             | Self::TargetDeleted { message }
             | Self::Irreversible { message }
             | Self::ClusterChanged { message }
+            | Self::RollingBack { message }
             | Self::Refused { message }
             | Self::Retrying { message } => message,
         };

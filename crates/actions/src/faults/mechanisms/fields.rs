@@ -8,7 +8,7 @@ use std::{
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
-use super::rollback;
+use super::{revisions, rollback};
 use crate::faults::{
     FaultContext, InjectionError, InjectionLimits, TOO_SLOW, grants_permissions, injected, injection_failure,
     object_client, object_ref, read_failure, revert_failure,
@@ -76,8 +76,10 @@ pub(crate) async fn entries(
             rollback::check_permissions(ctx, &target).await?;
         }
         let managers = managers::find_lost_fields(&before, &after);
-        let revert = RevertAction::Fields { subresource: String::new(), fields, managers };
-        entries.push(JournalEntry { target: object_ref(&target, object), revert, ..JournalEntry::default() });
+        let mut entry = JournalEntry { target: object_ref(&target, object), ..JournalEntry::default() };
+        revisions::record(ctx, &target, object, &fields, &mut entry).await?;
+        entry.revert = RevertAction::Fields { subresource: String::new(), fields, managers };
+        entries.push(entry);
         // Here and not at the end, because the fields of all targets together can take much memory.
         InjectionLimits::check_size(&entries)?;
     }

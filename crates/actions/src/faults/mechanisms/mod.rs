@@ -14,5 +14,6 @@ pub(crate) mod helper_pod;
 pub(crate) mod network_container;
 pub(crate) mod network_policy;
 pub(crate) mod restore;
+pub(crate) mod revisions;
 pub(crate) mod rollback;
 pub(crate) mod toxic;

@@ -91,6 +91,8 @@ pub struct JournalEntry {
     /// Whether the entry is no part of the fault, but tests before the fault that the cluster enforces NetworkPolicies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_canary: bool,
+    /// Revision of a Deployment before the fault changed its pod template.
+    pub revision: Option<u64>,
     /// Figures of the helper. Unset if the fault has none, or if its helper was lost.
     pub figures: Option<FaultFigures>,
 }

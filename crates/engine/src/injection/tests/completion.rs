@@ -844,3 +844,22 @@ fn failed_requests_before_confirmation_of_fault_hide_time_to_recover() {
         assert_eq!(world.decide(&InjectionObservations { failed_requests, ..injected }).status.had_outage, has_failed);
     }
 }
+
+#[test]
+fn only_deleted_injection_waits_for_rollback_and_not_for_long() {
+    let rolling_back = entry(EntryObservation::RollingBack { message: "the revision remains".into() });
+    for (is_deleted, seconds, waits) in [(true, 70, true), (true, 91, false), (false, 0, false)] {
+        let mut world = World::new(&json!({"duration": "10s"})).in_phase(InjectionPhase::Injected);
+        start_revert(&mut world);
+        if is_deleted {
+            world.injection.metadata.deletion_timestamp =
+                serde_json::from_value(json!("2026-01-01T00:00:00Z")).unwrap();
+        }
+        world.advance_time(TimeDelta::seconds(seconds));
+        let InjectionDecision { status, effects, .. } = world.decide(&rolling_back);
+        assert_eq!(status.phase == InjectionPhase::Reverting, waits, "{status:?}");
+        assert_eq!(effects.contains(&InjectionEffect::Revert(0)), waits);
+        let events = format!("{effects:?}");
+        assert!(!events.contains("RevertFailed") && events.contains("the revision remains") != waits, "{events}");
+    }
+}
