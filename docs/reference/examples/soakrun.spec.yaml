@@ -75,7 +75,6 @@ spec:
       faultPolicy: Adaptive
       onNotRecovered:
         replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}
-        strategy: Careful
       steps:
         - name: stall
           inject:

@@ -278,6 +278,7 @@ impl MonitorObservation {
         Self {
             watched_since: now,
             read_at: None,
+            has_subjects: None,
             error: None,
             has_outage: false,
             active_conditions: BTreeMap::new(),
