@@ -63,6 +63,8 @@ enum StartError {
     Http(String),
     #[error("--https-proxy: must be a URL such as http://proxy.example:3128")]
     Proxy(#[source] reqwest::Error),
+    #[error("{old} has no effect, so namespaces would lose their protection; rename it to {new}")]
+    RenamedProtection { old: &'static str, new: &'static str },
     #[error("lost the leader lease")]
     LeaseLost,
     #[error("the main task panicked: {0}")]
@@ -72,7 +74,7 @@ enum StartError {
 }
 
 /// Runs the operator until it receives a signal.
-pub fn main(mut options: Options, deprecations: &[String]) -> ExitCode {
+pub fn main(mut options: Options) -> ExitCode {
     match options.command.take() {
         Some(Command::Helper(command)) => return soak_helper::main(command),
         Some(Command::AbortAll { timeout }) => return abort(options.watch_namespace.as_deref(), timeout),
@@ -82,8 +84,9 @@ pub fn main(mut options: Options, deprecations: &[String]) -> ExitCode {
         eprintln!("soak-operator: {error}");
         return ExitCode::FAILURE;
     }
-    for deprecation in deprecations {
-        warn!(deprecation, "an option or variable is deprecated");
+    if let Err(error) = check_protections(|name| std::env::var_os(name).is_some()) {
+        error!(%error, "operator failed");
+        return ExitCode::FAILURE;
     }
     // Watches and requests of all tenants can exceed the default soft limit of many container runtimes, which is 1,024 open files.
     let files = getrlimit(Resource::Nofile);
@@ -113,6 +116,19 @@ pub fn main(mut options: Options, deprecations: &[String]) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Refuses variables with which an administrator believes to have limited the faults. An unknown option is an error anyway.
+fn check_protections(is_set: impl Fn(&str) -> bool) -> Result<(), StartError> {
+    for (old, new) in [
+        ("SOAK_INJECTION_PROTECTED", "SOAK_INJECTION_PROTECTED_NAMESPACES"),
+        ("SOAK_INJECTION_OPT_IN", "SOAK_INJECTION_NAMESPACE_LABEL"),
+    ] {
+        if is_set(old) {
+            return Err(StartError::RenamedProtection { old, new });
+        }
+    }
+    Ok(())
 }
 
 /// Runs the command `abort-all`. An empty namespace stands for all namespaces.
@@ -312,6 +328,14 @@ mod tests {
         let scope = Scope::new().with("list", json!((0..3_000).collect::<Vec<_>>()));
         let condition = Condition::parse("list.all(a, list.all(b, a + b >= 0))", &scope.variable_names()).unwrap();
         assert!(condition.evaluate(&scope).is_err(), "the cost limit applies");
+    }
+
+    #[test]
+    fn renamed_protection_stops_start_and_names_new_variable() {
+        let error = check_protections(|name| name == "SOAK_INJECTION_OPT_IN").unwrap_err().to_string();
+        assert!(error.ends_with("rename it to SOAK_INJECTION_NAMESPACE_LABEL"), "{error}");
+        assert!(check_protections(|name| name == "SOAK_INJECTION_PROTECTED").is_err());
+        assert!(check_protections(|name| name == "SOAK_INJECTION_PROTECTED_NAMESPACES").is_ok());
     }
 
     #[test]

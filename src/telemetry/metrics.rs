@@ -393,10 +393,7 @@ impl Metrics {
 
     /// Returns all metrics in the text format of Prometheus. Its type is [`CONTENT_TYPE`].
     pub fn render(&self) -> Result<String, prometheus::Error> {
-        let mut families = self.registry.gather();
-        let deprecated: Vec<_> = families.iter().filter_map(with_old_name).collect();
-        families.extend(deprecated);
-        TextEncoder::new().encode_to_string(&families)
+        TextEncoder::new().encode_to_string(&self.registry.gather())
     }
 
     fn update(&self, namespace: &str, run: &str, update: Update<'_>) {
@@ -410,15 +407,6 @@ fn register<C: Collector + Clone + 'static>(registry: &Registry, metric: prometh
     let metric = metric.expect("names and labels are valid constants");
     registry.register(Box::new(metric.clone())).expect("each name is registered once");
     metric
-}
-
-/// Returns a copy of a metric with the name that it had in an earlier release, if it had another one.
-fn with_old_name(family: &MetricFamily) -> Option<MetricFamily> {
-    let name = renames::old_name(renames::table::METRICS, family.name())?;
-    let mut copy = family.clone();
-    copy.set_help(format!("Deprecated: use {}.", family.name()));
-    copy.set_name(name.into());
-    Some(copy)
 }
 
 #[cfg(test)]

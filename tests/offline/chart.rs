@@ -57,20 +57,6 @@ fn one<'a>(objects: &'a [Value], kind: &str) -> &'a Value {
     found[0]
 }
 
-#[test]
-fn deprecated_values_have_effect_of_new_ones() {
-    let values = ["2", "3", "false", "{s3://a}", "a=b", "{db}", "true"];
-    let fields: Vec<_> = soak_api::renames::table::CHART.fields().collect();
-    assert_eq!(fields.len(), values.len());
-    let defaults = render("soak", &["--set=crds.install=false"]);
-    for (field, value) in fields.into_iter().zip(values) {
-        let (parent, old) = field.split();
-        let set = |name: &str| format!("--set={}={value}", format!("{parent}.{name}").trim_start_matches('.'));
-        let [old, new] = [old, field.new].map(|name| render("soak", &["--set=crds.install=false", &set(name)]));
-        assert!(old == new && old != defaults, "{}", field.path);
-    }
-}
-
 /// Returns the value of an environment variable of the operator.
 fn variable<'a>(deployment: &'a Value, name: &str) -> Option<&'a Value> {
     let variables = deployment["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();

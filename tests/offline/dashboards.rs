@@ -18,7 +18,6 @@ fn exported_metrics() -> BTreeMap<String, BTreeSet<String>> {
         let name = line.split(['{', ' ']).next().unwrap().to_owned();
         found.entry(name).or_default().extend(label.captures_iter(line).map(|label| label[1].to_owned()));
     }
-    found.retain(|name, _| soak_api::renames::table::METRICS.iter().all(|(deprecated, _)| deprecated != name));
     found
 }
 

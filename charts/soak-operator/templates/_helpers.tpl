@@ -79,15 +79,3 @@ tolerations:
 {{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) }}
 {{- end }}
 {{- end }}
-
-{{- /* Copies deprecated values to their new names, and prints a warning for each. Each template that reads a renamed value includes this first. */}}
-{{- define "soak-operator.upgradeValues" -}}
-{{- range (.Files.Get "files/deprecated.json" | fromJson).values }}
-{{- $parent := ternary $.Values (get $.Values .parent) (empty .parent) }}
-{{- if hasKey $parent .old }}
-{{- $_ := set $parent .new (get $parent .old) }}
-{{- $prefix := ternary "" (printf "%s." .parent) (empty .parent) }}
-WARNING: {{ $prefix }}{{ .old }} is deprecated; use {{ $prefix }}{{ .new }}.
-{{- end }}
-{{- end }}
-{{- end }}

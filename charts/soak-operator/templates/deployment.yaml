@@ -1,4 +1,3 @@
-{{- $_ := include "soak-operator.upgradeValues" . }}
 {{- if and (gt (int .Values.replicaCount) 1) (not .Values.leaderElection.enabled) }}
 {{- fail "replicaCount must be at most 1 if leaderElection.enabled is false: several replicas without a leader would execute steps twice" }}
 {{- end }}

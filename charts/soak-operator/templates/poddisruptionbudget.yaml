@@ -1,4 +1,3 @@
-{{- $_ := include "soak-operator.upgradeValues" . }}
 {{- /* With a single replica, a disruption budget would prevent the node from being drained. */}}
 {{- if gt (int .Values.replicaCount) 1 }}
 apiVersion: policy/v1

@@ -1,4 +1,3 @@
-{{- $_ := include "soak-operator.upgradeValues" . }}
 {{- define "soak-operator.binding" -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ if .namespace }}RoleBinding{{ else }}ClusterRoleBinding{{ end }}

@@ -18,7 +18,7 @@ use soak_api::{
     FailureInjection, ObjectStore, RunState, SoakRun, SoakRunSpec, SoakSchedule,
     names::label,
     records::{CycleRecord, RunRef},
-    renames::{self, table::OPERATOR},
+    renames,
 };
 use soak_net::{
     cluster::{
@@ -407,11 +407,7 @@ fn store_client() -> Result<TenantClient, StoreError> {
 
 /// Returns the directory with the contents of `file:` URLs, from the same variable as the operator.
 pub(crate) fn volume_path() -> Option<PathBuf> {
-    const OPTION: &str = "--results-volume-path";
-    let (new, old) = (renames::variable(OPTION), renames::variable(renames::old_name(OPERATOR.options, OPTION)?));
-    let deprecated =
-        || std::env::var_os(&old).inspect(|_| warn(format_args!("warning: `{old}` is deprecated; use `{new}`")));
-    std::env::var_os(&new).or_else(deprecated).map(PathBuf::from)
+    std::env::var_os("SOAK_RESULTS_VOLUME_PATH").map(PathBuf::from)
 }
 
 /// Adds the records that wait in ConfigMaps for their upload to those in the object store. Tenants can write ConfigMaps, so the status of

@@ -39,8 +39,6 @@ pub(crate) enum CliError {
     Signals(#[source] io::Error),
     #[error("failed to write {path}: {source}")]
     Write { path: PathBuf, source: std::io::Error },
-    #[error("failed to migrate {0}; make the changes above in an editor")]
-    NotMigrated(String),
     #[error("{0}")]
     NoRecords(String),
     #[error("{0}")]

@@ -18,7 +18,7 @@ pub(super) fn report<K: Watched>(ctx: &ControllerContext, object: &Cached<K>) {
     let (_, renames) = object.upgraded_spec();
     let Some(last) = renames.last() else { return };
     let message = format!(
-        "{}. To update all deprecated names ({} in total), use `kubectl soak migrate FILE`",
+        "{}. To list all deprecated names ({} in total), use `kubectl soak validate FILE`",
         text::cut(&last.to_string(), MAX_WARNING),
         renames.len()
     );

@@ -1,6 +1,6 @@
 //! Watches of the operator's own resources.
 
-use std::{fmt::Debug, time::Duration};
+use std::fmt::Debug;
 
 use futures::{Stream, StreamExt, stream};
 use k8s_openapi::NamespaceResourceScope;
@@ -16,9 +16,6 @@ use serde::de::DeserializeOwned;
 use tracing::warn;
 
 use soak_net::cluster;
-
-/// Delay between two attempts to watch a kind that is not installed.
-const MISSING_KIND_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Returns all events for the objects in `namespace`, or in all namespaces. The watch restarts after an error.
 pub(crate) fn watch<K>(
@@ -42,39 +39,6 @@ where
         }
     });
     adapting.backoff(cluster::watch_backoff())
-}
-
-/// Like [`watch`], for a kind that an upgrade may not have installed yet. While its CRD or its permissions are missing, the watch logs one
-/// warning and waits.
-pub(crate) fn watch_optional<K>(
-    client: Client,
-    namespace: Option<&str>,
-) -> impl Stream<Item = watcher::Result<Event<K>>> + Send + use<K>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
-{
-    let mut has_warned = false;
-    watch(client, namespace).filter_map(move |event| {
-        let missing = match &event {
-            Err(
-                watcher::Error::InitialListFailed(error)
-                | watcher::Error::WatchStartFailed(error)
-                | watcher::Error::WatchFailed(error),
-            ) => Some(error)
-                .filter(|error| matches!(error, kube::Error::Api(status) if [403, 404].contains(&status.code))),
-            _ => None,
-        };
-        if let Some(error) = missing.filter(|_| !std::mem::replace(&mut has_warned, true)) {
-            warn!(watch = %K::plural(&()), %error, "kind is unavailable; apply the CRDs and roles of this release");
-        }
-        let event = missing.is_none().then_some(event);
-        async move {
-            if event.is_none() {
-                tokio::time::sleep(MISSING_KIND_INTERVAL).await;
-            }
-            event
-        }
-    })
 }
 
 /// Returns the API for the objects in `namespace`, or in all namespaces.

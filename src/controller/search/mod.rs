@@ -54,7 +54,7 @@ pub(super) async fn run(
 ) {
     let (on_delete, on_list) = (ctx.controller.metrics.clone(), ctx.controller.metrics.clone());
     let (store, watched) = owner::reflect(
-        watch::watch_optional(ctx.controller.client.clone(), namespace.as_deref()),
+        watch::watch(ctx.controller.client.clone(), namespace.as_deref()),
         move |namespace, name| on_delete.remove_search(namespace, name),
         move |exists| on_list.retain_searches(exists),
     );

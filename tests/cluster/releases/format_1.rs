@@ -1,11 +1,11 @@
-//! Checks that the objects, the manifests and the command lines of format 1 work after an upgrade.
+//! Checks that the objects and the manifests of format 1 work after an upgrade.
 
 use std::{fs, process::Command};
 
 use serde_json::{Value, json};
 
 use super::{
-    control_plane::{ControlPlane, free_addresses, stdout},
+    control_plane::{ControlPlane, stdout},
     difference,
 };
 use crate::support::{plugin_path, wait_for};
@@ -23,26 +23,14 @@ async fn objects_of_format_1_work_after_upgrade() {
     cluster.namespace.create_run("queued", json!({"mutex": {"name": "database"}, "phases": nap})).await;
     check_finished_runs(&cluster, &release);
 
-    let [address] = free_addresses();
-    let mut operator = cluster.command(env!("CARGO_BIN_EXE_soak-operator").as_ref());
-    operator.args(["--watch-namespace", &cluster.namespace.name, "--metrics-address", &address.to_string()]);
-    let log = cluster.directory.join("operator.log");
-    operator.env("SOAK_STORE_VOLUME", &volume).stderr(fs::File::create(&log).unwrap());
+    let mut operator = cluster.operator("127.0.0.1:0");
+    operator.arg("--results-volume-path").arg(&volume);
     let _operator = cluster.start_after_upgrade(operator);
     check_injections(&cluster).await;
     check_active_runs(&cluster).await;
     check_rerun_and_schedule(&cluster).await;
     check_manifests(&cluster, &release).await;
-    check_pod(&cluster).await;
 
-    let log = fs::read_to_string(log).unwrap();
-    assert!(log.contains("use `--metrics-bind-address`") && log.contains("use `SOAK_RESULTS_VOLUME_PATH`"), "{log}");
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
-    let get =
-        async |path| client.get(format!("http://{address}/{path}")).send().await.unwrap().error_for_status().unwrap();
-    get("healthz").await;
-    let metrics = get("metrics").await.text().await.unwrap();
-    assert!(metrics.contains("\nsoak_output{"), "{metrics}");
     let events = cluster.list("v1", "events").await;
     assert_eq!(events.iter().find(|it| it["reason"] == "StatusUnreadable"), None);
     let is_warning = |it: &Value| it["reason"] == "DeprecatedName" && it["involvedObject"]["name"] == "pending";
@@ -50,13 +38,13 @@ async fn objects_of_format_1_work_after_upgrade() {
     assert!(warning["message"].as_str().unwrap().contains("`labelSelector` is deprecated; use `selector"), "{warning}");
 }
 
-/// Runs the plugin with the old variable for the volume, and returns its output.
+/// Runs the plugin with the volume, and returns its output.
 fn plugin(cluster: &ControlPlane, line: &str) -> String {
     let mut command = cluster.command(&plugin_path());
-    command.current_dir(&cluster.directory).env("SOAK_STORE_VOLUME", "volume");
+    command.current_dir(&cluster.directory).env("SOAK_RESULTS_VOLUME_PATH", "volume");
     let output = command.args(["-n", &cluster.namespace.name]).args(line.split(' ')).output().unwrap();
     let messages = String::from_utf8_lossy(&output.stderr);
-    assert!(messages.lines().all(|it| !it.contains("warning") || it.contains("deprecated")), "{line}: {messages}");
+    assert!(!messages.contains("warning"), "{line}: {messages}");
     stdout(output)
 }
 
@@ -89,7 +77,7 @@ fn check_finished_runs(cluster: &ControlPlane, release: &Release) {
     }
     assert_eq!(difference::find("report", &expected, &current), [""; 0]);
 
-    let night = report("night-2 --baseline-selector series=nights --baseline-last 1");
+    let night = report("night-2 --baseline-selector series=nights --baseline-count 1");
     assert_eq!(json!([night["stored"], night["baseline"]["cycles"]["succeeded"]]), json!([6, 6]), "{night:#}");
     for (line, part) in [
         ("cycles finished", "NonZeroExit"),
@@ -97,7 +85,7 @@ fn check_finished_runs(cluster: &ControlPlane, release: &Release) {
         ("get", "ClusterUnreachable"),
         ("compare night-1 night-2", "0 of 4 metrics changed"),
         ("trend night-1 night-2 night-3 --json", "steps.settled.outputs.size"),
-        ("step finished work/probe --attempt 1 --cycle 2", "localhost/busybox:1"),
+        ("reproduce finished work/probe --attempt 1 --cycle 2", "localhost/busybox:1"),
     ] {
         let output = plugin(cluster, line);
         assert!(output.contains(part), "{line}: {output}");
@@ -169,20 +157,6 @@ async fn check_manifests(cluster: &ControlPlane, release: &Release) {
         "-f",
         release.path("manifests").to_str().unwrap(),
     ]);
-    let mut objects = Vec::new();
-    for file in fs::read_dir(release.path("examples")).unwrap() {
-        let text = fs::read_to_string(file.unwrap().path()).unwrap();
-        let documents = serde_yaml_ng::Deserializer::from_str(&text);
-        objects.extend(documents.map(|it| <Value as serde::Deserialize>::deserialize(it).unwrap()));
-    }
-    objects.retain(|it| it["apiVersion"] == API);
-    assert!(objects.len() >= 18, "{}", objects.len());
-    for object in &mut objects {
-        object["metadata"] = json!({"generateName": "example-"});
-    }
-    let file = cluster.directory.join("examples.json");
-    fs::write(&file, json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string()).unwrap();
-    cluster.kubectl(&["create", "--dry-run=server", "--validate=strict", "-f", file.to_str().unwrap()]);
 
     // Old names have the limits of the new ones.
     let phases = json!([{"name": "p", "steps": [{"name": "s", "wait": {"until": "true"}}]}]);
@@ -196,13 +170,4 @@ async fn check_manifests(cluster: &ControlPlane, release: &Release) {
         let error = cluster.namespace.client.request::<Value>(request).await.unwrap_err().to_string();
         assert!(error.contains(problem), "{error}");
     }
-}
-
-/// The cluster has no node, so the pod only shows its variables.
-async fn check_pod(cluster: &ControlPlane) {
-    let step = json!({"name": "pod", "pod": {"image": "localhost/busybox:1"}});
-    cluster.namespace.create_run("pod", json!({"phases": [{"name": "work", "steps": [step]}]})).await;
-    let pod = wait_for("the pod", || async { cluster.list("v1", "pods").await.pop() }).await;
-    let variables = pod["spec"]["containers"][0]["env"].as_array().unwrap();
-    assert!(variables.contains(&json!({"name": "SOAK_ATTEMPT", "value": "1"})), "{variables:?}");
 }

@@ -5,6 +5,5 @@ mod control_plane;
 mod difference;
 mod format_1;
 mod meanings;
-mod missing_kind;
 mod unreadable_status;
 mod upgrade;

@@ -1,15 +1,13 @@
-//! Reference page and chart file about the deprecated names.
-
-use serde_json::{Value, json};
+//! Reference page about the deprecated names.
 
 use super::reference::Page;
-use soak_api::renames::{Conversion, Field, Names, Program, Rule, table, variable};
+use soak_api::renames::{Conversion, Field, Names, Rule, table};
 
 /// Returns the page that lists all deprecated names.
 pub fn page() -> Page {
-    let introduction = "These names of the release before 0.1.0 still work. `kubectl soak validate`, the event `DeprecatedName`, the operator's \
-        log and Helm's notes warn about them, and `kubectl soak migrate` [replaces them in your files](../how-to/upgrade.md#replace-deprecated-names).\n\n\
-        If an object has both names, the new one applies unless it has its default. In the values of the chart, the old one applies.";
+    let introduction = "These names of the release before 0.1.0 still work in manifests. `kubectl soak validate` and the event `DeprecatedName` \
+        warn about them.\n\n\
+        If an object has both names, the new one applies unless it has its default.";
     let mut page = Page::new("deprecated.md", "Deprecated names", introduction);
     for shape in table::WRITTEN {
         let rows = shape.rules.iter().filter_map(|rule| match rule {
@@ -31,34 +29,12 @@ pub fn page() -> Page {
         .table(HEADER, variables)
         .section("Reasons", "Expressions can compare `failure.reason` and `steps.NAME.reason` with these names. Statuses, events and reports have the new ones.")
         .table(HEADER, rows(table::REASONS))
-        .section("Metrics", "The operator exports both names.")
-        .table(HEADER, rows(table::METRICS))
-        .section("Variables of pods", "Pods have both names.")
-        .table(HEADER, rows(table::POD_VARIABLES))
-        .section("Options of the operator", "")
-        .table(HEADER, options(&table::OPERATOR))
-        .section("`kubectl soak`", "")
-        .table(HEADER, options(&table::PLUGIN))
-}
-
-/// Returns the renamed values of the chart, which its templates read.
-pub fn chart_values() -> Value {
-    let rename = |field: &Field| json!({"parent": field.split().0, "old": field.split().1, "new": field.new});
-    table::CHART.fields().map(rename).collect()
 }
 
 const HEADER: [&str; 2] = ["Deprecated", "Use instead"];
 
 fn rows(names: Names) -> impl Iterator<Item = [String; 2]> {
     names.iter().map(|(old, new)| [format!("`{old}`"), format!("`{new}`")])
-}
-
-fn options(program: &Program) -> Vec<[String; 2]> {
-    let with_variable = |option: &str| {
-        if program.has_variables { format!("`{option}`, `{}`", variable(option)) } else { format!("`{option}`") }
-    };
-    let options = program.options.iter().chain(program.switches);
-    rows(program.commands).chain(options.map(|(old, new)| [with_variable(old), with_variable(new)])).collect()
 }
 
 /// Returns a path of the table with its alternatives in braces, such as `{wait,patch}.resource`.

@@ -17,8 +17,6 @@ fn main() {
         let path = format!("crds/{}.yaml", crd["metadata"]["name"].as_str().unwrap_or_default());
         println!("{}", json!({"path": path, "content": crd, "current": current}));
     }
-    let values = format!("{:#}\n", json!({"values": deprecated::chart_values()}));
-    print_file("charts/soak-operator/files/deprecated.json", &values.into());
     for (part, object) in ["policy", "policybinding"].iter().zip(soak_manifests::admission()) {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         print_file(&format!("crds/{name}-{part}.yaml"), &object);

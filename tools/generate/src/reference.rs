@@ -127,7 +127,6 @@ fn metrics() -> Page {
             }
         }
     }
-    rows.retain(|[.., help]| !help.starts_with("Deprecated"));
     let introduction = "The operator serves these metrics at `/metrics`. [Watch runs in Grafana](../how-to/monitor.md) \
         describes who can read them, and where to find alert rules and dashboards. On Linux, it also serves the usual metrics of \
         a process, such as `process_resident_memory_bytes`, `process_open_fds` and `process_threads`.";

@@ -283,17 +283,3 @@ fn prepare_cluster(name: &str, example: &str) -> Result<cluster::Running> {
     examples::others::remove(&cluster, example)?;
     Ok(cluster)
 }
-
-#[cfg(test)]
-mod tests {
-    use clap::CommandFactory;
-
-    use soak_fixtures::{command_names, release};
-
-    use super::*;
-
-    #[test]
-    fn released_commands_exist() {
-        release::check_names("xtask", &command_names::collect("cargo xtask", Arguments::command()));
-    }
-}

@@ -7,10 +7,10 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use serde::Deserialize;
 
 use super::{Inspection, LoadStatus, RunState};
-use crate::{findings::FaultBehavior, renames::Shortfalls};
+use crate::renames::Shortfalls;
 
-/// Highest version of a checkpoint that this release can read.
-pub const LATEST_VERSION: u32 = 5;
+/// Version of the checkpoints that this release writes. It reads all earlier ones.
+pub const LATEST_VERSION: u32 = 6;
 
 /// Maximum length of a checkpoint in bytes.
 pub(crate) const MAX_BYTES: usize = 512 * 1024;
@@ -25,30 +25,6 @@ pub enum CheckpointError {
     Newer(String),
     /// The checkpoint is missing or damaged.
     Unreadable,
-}
-
-/// Returns the lowest version whose operators lose nothing of a state. An older operator ignores unknown fields, so each field without which
-/// it would continue the run wrongly needs a new version here. Runs that don't use the field keep working after a rollback.
-fn version(status: &RunState) -> u32 {
-    if status.incidents.iter().flat_map(|it| &it.faults).any(|it| it.fault.behavior == Some(FaultBehavior::Outage)) {
-        return 5;
-    }
-    let has_versions = status.checks.as_ref().is_some_and(|checks| checks.versions.is_some());
-    if has_versions || status.loads.iter().any(|load| load.operations.is_some()) {
-        return 4;
-    }
-    if !status.signals().is_empty() {
-        return 3;
-    }
-    let phases = status.current_section.iter().flat_map(|section| &section.phases);
-    let repeats_fault = phases.flat_map(|phase| &phase.steps).any(|step| step.repetitions.is_some());
-    let has_loads = !status.loads.is_empty();
-    let has_setup_outputs = status.setup_steps.iter().any(|step| !step.outputs.is_empty());
-    let has_new_checks = status.checks.as_ref().is_some_and(|checks| {
-        !checks.timed_samples.is_empty() || checks.results.iter().any(|result| result.evidence.of.is_some())
-    });
-    let has_inspections = status.monitors().iter().any(|monitor| !monitor.inspections.is_empty());
-    if has_loads || repeats_fault || has_setup_outputs || has_new_checks || has_inspections { 2 } else { 1 }
 }
 
 /// Returns the checkpoint of a state. If it is too long, provisional samples, messages of earlier attempts, and details of
@@ -100,7 +76,7 @@ fn encode(status: &RunState) -> serde_json::Result<String> {
     RunState::serialize(status, &mut serde_json::Serializer::new(&mut buffer))?;
     let encoder = buffer.into_inner().map_err(|error| serde_json::Error::io(error.into_error()))?;
     let bytes = encoder.finish().map_err(serde_json::Error::io)?;
-    let mut text = format!("{}:", version(status));
+    let mut text = format!("{LATEST_VERSION}:");
     STANDARD.encode_string(bytes, &mut text);
     Ok(text)
 }

@@ -1,13 +1,11 @@
 //! Names of format 1, the release before 0.1.0, and their translation to today's names.
 //!
 //! [`table`] is the only place that knows an old name. Specs, statuses and records translate themselves when they are deserialized, so other
-//! code sees only today's names. The deprecated fields of the CRDs, the warnings, `kubectl soak migrate` and the reference page come from the
-//! same table.
+//! code sees only today's names. The deprecated fields of the CRDs, the warnings and the reference page come from the same table.
 //!
 //! This folder may use the specs, the statuses and the records.
 
 mod causes;
-mod command_line;
 mod convert;
 mod digest;
 mod expressions;
@@ -22,12 +20,11 @@ mod upgrade;
 use serde_json::Value;
 
 pub use causes::without_advice;
-pub use command_line::{Program, upgrade_arguments, variable};
 pub use digest::is_earlier_digest;
 pub use read::{Upgradable, parse};
 pub use rule::{Conversion, Field, Names, Rule, Segment, Shape, segments};
 pub(crate) use shortfalls::Shortfalls;
-pub use upgrade::{Edit, Rename, is_left_for_later, upgrade};
+pub use upgrade::{Rename, is_left_for_later, upgrade};
 
 /// Translates the spec and the status of an object of `soak.dev`. Returns the old names in its spec.
 pub fn upgrade_object(object: &mut Value) -> Vec<Rename> {
@@ -43,9 +40,4 @@ pub fn upgrade_object(object: &mut Value) -> Vec<Rename> {
 pub fn upgrade_spec(kind: &str, spec: &mut Value) -> Vec<Rename> {
     let renames = table::spec(kind).map(|shape| upgrade(shape, spec)).unwrap_or_default();
     renames.into_iter().map(|it| Rename { pointer: format!("/spec{}", it.pointer), ..it }).collect()
-}
-
-/// Returns the name that `new` had in format 1, if it had another one.
-pub fn old_name(names: Names, new: &str) -> Option<&'static str> {
-    names.iter().find(|(_, it)| *it == new).map(|(old, _)| *old)
 }

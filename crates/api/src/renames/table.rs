@@ -2,7 +2,7 @@
 
 use super::{
     Conversion::{Dropped, Labels, Lifted, Megabytes, Seed, Selector, Token},
-    Names, Program,
+    Names,
     Rule::{Checkpointed, Contains, Defaults, Expressions, Strings, Template, Values},
     Shape,
     rule::{converted, defaulted, field},
@@ -30,7 +30,7 @@ pub fn status(kind: &str) -> Option<&'static Shape> {
 }
 
 /// Shapes that users write.
-pub static WRITTEN: [&Shape; 6] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE, &CHART];
+pub static WRITTEN: [&Shape; 5] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE];
 
 const POLICIES: Names = &[("record", "Record"), ("failCycle", "FailCycle"), ("failRun", "FailRun"), ("abort", "Abort")];
 const PATCH_TYPES: Names = &[("Json", "JSON")];
@@ -141,20 +141,6 @@ pub(super) static TEMPLATE: Shape = Shape {
 
 pub(super) static SCHEDULE: Shape =
     Shape { title: Some("Spec of a schedule"), rules: &[Contains("runTemplate.spec", &RUN)] };
-
-/// Values of the chart.
-pub static CHART: Shape = Shape {
-    title: Some("Chart values"),
-    rules: &[
-        field("replicas", "replicaCount"),
-        field("concurrency", "maxConcurrentReconciles"),
-        field("rbac.aggregate", "createAggregateRoles"),
-        field("results.identity", "allowedURLs"),
-        field("injections.optIn", "namespaceLabel"),
-        field("injections.protected", "protectedNamespaces"),
-        field("injections.clusterScoped", "allowClusterScoped"),
-    ],
-};
 
 /// Variables of expressions and their fields, with the new name of the last part. `*` stands for any key.
 pub const VARIABLES: Names = &[
@@ -327,37 +313,3 @@ pub(super) const FIELDS_WITHOUT_DIGEST: [&str; 4] = ["abort", "rerun", "suspend"
 
 /// Start of the name of a mutex's Lease.
 pub const MUTEX_LEASE_PREFIX: &str = "soak-key-";
-
-/// Metrics of the operator.
-pub const METRICS: Names = &[
-    ("soak_alerts_total", "soak_alerts_fired_total"),
-    ("soak_dropped_series_total", "soak_dropped_metric_updates_total"),
-    ("soak_output", "soak_step_output"),
-];
-
-/// Environment variables of the pods of steps.
-pub const POD_VARIABLES: Names = &[("SOAK_ATTEMPT", "SOAK_STEP_ATTEMPT")];
-
-/// Command line of the operator.
-pub static OPERATOR: Program = Program {
-    commands: &[],
-    options: &[
-        ("--concurrency", "--max-concurrent-reconciles"),
-        ("--injection-cluster-scoped", "--injection-allow-cluster-scoped"),
-        ("--injection-opt-in", "--injection-namespace-label"),
-        ("--injection-protected", "--injection-protected-namespaces"),
-        ("--metrics-address", "--metrics-bind-address"),
-        ("--store-identity", "--results-allowed-urls"),
-        ("--store-volume", "--results-volume-path"),
-    ],
-    switches: &[("--allow-local-http", "--allowed-networks=127.0.0.0/8,::1/128")],
-    has_variables: true,
-};
-
-/// Command line of `kubectl soak`.
-pub static PLUGIN: Program = Program {
-    commands: &[("step", "reproduce")],
-    options: &[("--baseline-last", "--baseline-count")],
-    switches: &[],
-    has_variables: false,
-};

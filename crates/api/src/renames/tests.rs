@@ -11,8 +11,9 @@ use crate::{
 
 fn upgraded(kind: &str, mut spec: Value) -> Value {
     assert!(!upgrade_spec(kind, &mut spec).is_empty(), "no warning for {spec}");
-    let again = upgrade_spec(kind, &mut spec.clone());
-    assert!(again.iter().all(|it| it.edit == Edit::Keep), "{again:?}");
+    let mut again = spec.clone();
+    upgrade_spec(kind, &mut again);
+    assert_eq!(again, spec);
     spec
 }
 
@@ -193,29 +194,6 @@ fn each_old_reason_becomes_known_one() {
     for (old, new) in table::REASONS {
         assert!(!is_known(old) && is_known(new), "{old} {new}");
     }
-}
-
-#[test]
-fn command_lines_get_new_names() {
-    let upgrade = |program, line: &str, variables: &[(&str, &str)]| {
-        let environment = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-        let (arguments, warnings) = upgrade_arguments(program, line.split(' ').map(Into::into), environment);
-        (arguments.join(" ".as_ref()).into_string().unwrap(), warnings.len())
-    };
-    let plugin = |line| upgrade(&table::PLUGIN, line, &[]);
-    assert_eq!(plugin("soak -n step --context=a step step"), ("soak -n step --context=a reproduce step".into(), 1));
-    assert_eq!(plugin("soak report step --baseline-last=2"), ("soak report step --baseline-count=2".into(), 1));
-    let variables =
-        [("SOAK_INJECTION_PROTECTED", "a,b"), ("SOAK_CONCURRENCY", "1"), ("SOAK_ALLOW_LOCAL_HTTP", "false")];
-    assert_eq!(
-        upgrade(&table::OPERATOR, "operator --concurrency 2", &variables),
-        ("operator --injection-protected-namespaces=a,b --max-concurrent-reconciles 2".into(), 4)
-    );
-    let variables = [("SOAK_STORE_VOLUME", "old"), ("SOAK_RESULTS_VOLUME_PATH", "new")];
-    assert_eq!(
-        upgrade(&table::OPERATOR, "operator --allow-local-http", &variables),
-        ("operator --allowed-networks=127.0.0.0/8,::1/128".into(), 2)
-    );
 }
 
 proptest! {

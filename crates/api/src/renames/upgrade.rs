@@ -13,25 +13,6 @@ pub struct Rename {
     pub pointer: String,
     /// Sentence that gives today's name.
     pub message: String,
-    /// Change that translates the field.
-    pub edit: Edit,
-}
-
-/// Change of a field.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Edit {
-    /// The field gets this name.
-    Name(&'static str),
-    /// Words in the string are replaced, with this result.
-    Words(String),
-    /// The field gets this name and this value.
-    Replace(&'static str, Value),
-    /// The field moves next to the object that contains it, with this name.
-    Lift(&'static str, Value),
-    /// The field is removed.
-    Remove,
-    /// The field stays, because its value is an expression. The object that is created from it is translated.
-    Keep,
 }
 
 impl Rename {
@@ -66,7 +47,8 @@ pub fn upgrade(shape: &Shape, document: &mut Value) -> Vec<Rename> {
     walk.renames
 }
 
-/// Returns whether a field in the template of an injection has kept its old name, see [`Edit::Keep`].
+/// Returns whether a field in the template of an injection has kept its old name, because its value is an expression. The object that
+/// is created from it is translated.
 pub fn is_left_for_later(name: &str, value: &Value) -> bool {
     let mut fields = table::WRITTEN.iter().flat_map(|shape| shape.fields());
     value.as_str().is_some_and(|it| it.contains("${"))
@@ -145,9 +127,9 @@ impl Walk {
     }
 
     /// Records a rename of a field of the current value, or of the value itself if `field` is empty.
-    fn record(&mut self, field: &str, message: String, edit: Edit) {
+    fn record(&mut self, field: &str, message: String) {
         let pointer = if field.is_empty() { self.pointer.clone() } else { format!("{}/{field}", self.pointer) };
-        self.renames.push(Rename { pointer, message, edit });
+        self.renames.push(Rename { pointer, message });
     }
 
     fn rename(&mut self, field: &Field, is_stored: bool, fields: &mut Map<String, Value>) {
@@ -155,7 +137,7 @@ impl Walk {
         let Some(value) = fields.get(old).filter(|it| old != new || it.is_string()) else { return };
         if field.conversion == Conversion::Dropped || value.is_null() {
             fields.remove(old);
-            return self.record(old, format!("`{old}` is deprecated and has no effect; remove it"), Edit::Remove);
+            return self.record(old, format!("`{old}` is deprecated and has no effect; remove it"));
         }
         let is_default = |it: &Value| field.default.is_some_and(|default| default.parse().ok().as_ref() == Some(it));
         let other = fields.get(new).filter(|it| old != new && !is_stored && !it.is_null() && !is_default(it));
@@ -166,26 +148,26 @@ impl Walk {
             (Some(_), _) => {
                 fields.remove(old);
                 let message = format!("`{old}` is deprecated, and is ignored because `{new}` is set; remove it");
-                return self.record(old, message, Edit::Remove);
+                return self.record(old, message);
             }
             (None, Conversion::Same | Conversion::Token) => None,
             (None, conversion) => match convert::convert(conversion, value, self.is_template) {
                 None if old == new => return,
-                None => return self.record(old, format!("`{old}` is deprecated; use `{new}`"), Edit::Keep),
+                None => return self.record(old, format!("`{old}` is deprecated; use `{new}`")),
                 converted => converted,
             },
         };
         if fields.contains_key(new) && old != new {
-            self.record(new, format!("`{new}` gets its value from `{old}`"), Edit::Remove);
+            self.record(new, format!("`{new}` gets its value from `{old}`"));
         }
         let value = fields.remove(old).unwrap_or_default();
-        let (message, edit) = match &converted {
-            Some(it) if old == new => (format!("a string is deprecated; use `{it}`"), Edit::Replace(new, it.clone())),
-            Some(it) => (format!("`{old}` is deprecated; use `{new}: {it}`"), Edit::Replace(new, it.clone())),
-            None => (format!("`{old}` is deprecated; use `{new}`"), Edit::Name(new)),
+        let message = match &converted {
+            Some(it) if old == new => format!("a string is deprecated; use `{it}`"),
+            Some(it) => format!("`{old}` is deprecated; use `{new}: {it}`"),
+            None => format!("`{old}` is deprecated; use `{new}`"),
         };
         fields.insert(new.into(), converted.unwrap_or(value));
-        self.record(old, message, edit);
+        self.record(old, message);
     }
 
     fn lift(&mut self, field: &Field, values: &[&str], object: &mut Value) {
@@ -195,11 +177,10 @@ impl Walk {
             return;
         }
         let value = entries.remove(old).unwrap_or_default();
-        let edit = if object[new].is_null() { Edit::Lift(new, value.clone()) } else { Edit::Remove };
-        if edit != Edit::Remove {
+        if object[new].is_null() {
             object[new] = value;
         }
-        self.record(&format!("{parent}/{old}"), format!("`{parent}.{old}` is deprecated; use `{new}`"), edit);
+        self.record(&format!("{parent}/{old}"), format!("`{parent}.{old}` is deprecated; use `{new}`"));
     }
 
     fn remove_defaults(&mut self, marker: &str, defaults: &str, spec: &mut Value) {
@@ -211,7 +192,7 @@ impl Walk {
             if fields.get(&name).is_some_and(|value| is_part_of(value, &default)) {
                 fields.remove(&name);
                 let message = format!("`{name}` has its default, so the template's value applies; remove it");
-                self.record(&name, message, Edit::Remove);
+                self.record(&name, message);
             }
         }
     }
@@ -219,8 +200,8 @@ impl Walk {
     /// Replaces words in a string. `replace` returns the new string, and the last old and new word.
     fn rewrite(&mut self, value: &mut Value, replace: impl Fn(&str) -> Option<(String, [&'static str; 2])>) {
         if let Some((text, [old, new])) = value.as_str().and_then(replace) {
-            *value = text.as_str().into();
-            self.record("", format!("`{old}` is deprecated; use `{new}`"), Edit::Words(text));
+            *value = text.into();
+            self.record("", format!("`{old}` is deprecated; use `{new}`"));
         }
     }
 

@@ -495,18 +495,6 @@ mod tests {
     }
 
     #[test]
-    fn only_state_that_older_operator_would_lose_has_newer_version() {
-        let mut repeating = status();
-        repeating.current_section.as_mut().unwrap().phases[0].steps[0].repetitions = Some(Box::default());
-        let with_load = RunState { loads: vec![LoadStatus::default()], ..status() };
-        for (state, prefix) in [(status(), "1:"), (with_load, "2:"), (repeating, "2:")] {
-            let stored = serde_json::to_value(&state).unwrap();
-            assert!(stored["checkpoint"].as_str().unwrap().starts_with(prefix), "{state:?}");
-            assert_eq!(serde_json::from_value::<RunState>(stored).unwrap(), state);
-        }
-    }
-
-    #[test]
     fn run_without_status_has_no_checkpoint() {
         let stored = serde_json::to_value(RunState::default()).unwrap();
         assert_eq!(stored.get("checkpoint"), None);

@@ -73,8 +73,6 @@ pub(super) enum Command {
         /// Kind or ID of the finding, such as `leak` or `no-recovery/stall`.
         finding: String,
     },
-    /// Replace the deprecated names of an earlier release in files. Comments and formatting stay.
-    Migrate(super::migrate::MigrateOptions),
     /// Print the service account, the smallest roles and the bindings that runs, templates, schedules, searches and injections need.
     Rbac(RbacOptions),
     /// Print the script with which kubectl completes commands, options and names. Save it as the executable file `kubectl_complete-soak` in a

@@ -17,7 +17,6 @@ mod get;
 #[cfg(test)]
 mod input_tests;
 mod logs;
-mod migrate;
 mod news;
 mod rbac;
 mod records;
@@ -90,7 +89,6 @@ fn run(arguments: Arguments) -> Result<ExitCode, CliError> {
             validate_files(&files, permissions.then(|| Target { namespace, ..Target::default() }), output)
         }
         Command::Explain { finding } => print(&explain::explain(&finding)?).map(|()| ExitCode::SUCCESS),
-        Command::Migrate(options) => migrate::migrate(options),
         Command::Completion => print(complete::SCRIPT).map(|()| ExitCode::SUCCESS),
         Command::Complete { words } => print_raw(&complete::complete(words)).map(|()| ExitCode::SUCCESS),
     }

@@ -5,7 +5,6 @@
 mod hints;
 pub(crate) mod loads;
 pub(crate) mod manifest;
-pub(crate) mod migration;
 pub(crate) mod parameters;
 pub(crate) mod runs;
 pub(crate) mod schema;

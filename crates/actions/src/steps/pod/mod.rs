@@ -97,10 +97,6 @@ pub(super) fn environment_variables(ctx: &StepContext<'_>) -> Vec<(&'static str,
         ("SOAK_STEP", step.clone()),
         ("SOAK_STEP_ATTEMPT", attempt.to_string()),
     ];
-    for index in 0..variables.len() {
-        let old_name = renames::old_name(renames::table::POD_VARIABLES, variables[index].0);
-        variables.extend(old_name.map(|name| (name, variables[index].1.clone())));
-    }
     let trace = soak_plan::run::trace::Trace::new(&ctx.run.uid, *run_attempt);
     variables.extend(ctx.settings.is_traced.then(|| trace.parent_variable(trace.step(ctx.key))));
     variables
