@@ -84,8 +84,10 @@ networks:
   # Networks that users can't reach, as CIDRs. The host and the link of the operator and the metadata services of clouds
   # are always denied, unless `allowed` contains them.
   denied: []
-  # Exceptions from the denied networks, as CIDRs.
+  # Exceptions from the denied networks, as CIDRs. Namespaces whose NetworkPolicies restrict egress can reach them too.
   allowed: []
+  # Services that such namespaces can call besides their own, as NAME.NAMESPACE, such as prometheus.monitoring.
+  sharedServices: []
   # Whether to create a NetworkPolicy that applies both lists to all outgoing connections of the operator's pod. DNS
   # remains allowed.
   policy: false

@@ -206,7 +206,8 @@ async fn run(mut options: Options) -> Result<(), StartError> {
         }
         health.register(CACHES);
         let own_namespace = options.namespace;
-        let mut networks = Networks::new(options.networks.allowed_networks, options.networks.denied_networks);
+        let mut networks = Networks::new(options.networks.allowed_networks, options.networks.denied_networks)
+            .with_isolation(soak_net::isolation::Isolation::new(client.clone(), options.networks.shared_services));
         if let Some(proxy) = options.networks.https_proxy.filter(|url| !url.is_empty()) {
             networks = networks.with_proxy(&proxy, &options.networks.no_proxy).map_err(StartError::Proxy)?;
         }

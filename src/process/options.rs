@@ -98,6 +98,10 @@ pub(super) struct NetworkOptions {
     /// Exceptions from the denied networks, as CIDRs separated by commas.
     #[arg(long, env = "SOAK_ALLOWED_NETWORKS", value_delimiter = ',')]
     pub(super) allowed_networks: Vec<IpNet>,
+    /// Services that users can call although NetworkPolicies restrict the egress of their namespace, such as prometheus.monitoring,
+    /// separated by commas.
+    #[arg(long, env = "SOAK_SHARED_SERVICES", value_delimiter = ',', value_name = "NAME.NAMESPACE")]
+    pub(super) shared_services: Vec<String>,
     /// URL of a proxy for the HTTPS requests of steps, probes, monitors, notifications and object stores with a Secret. The proxy resolves
     /// the host names, so it must deny the networks that users must not reach.
     #[arg(long, env = "SOAK_HTTPS_PROXY")]

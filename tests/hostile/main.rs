@@ -6,6 +6,7 @@
 
 mod addresses;
 mod barrage;
+mod egress;
 mod expansion;
 mod fairness;
 mod fuzz;

@@ -116,6 +116,10 @@ spec:
             - name: SOAK_DENIED_NETWORKS
               value: {{ join "," . | quote }}
             {{- end }}
+            {{- with .Values.networks.sharedServices }}
+            - name: SOAK_SHARED_SERVICES
+              value: {{ join "," . | quote }}
+            {{- end }}
             {{- with .Values.networks.allowed }}
             - name: SOAK_ALLOWED_NETWORKS
               value: {{ join "," . | quote }}

@@ -34,6 +34,11 @@ pub fn is_reverting() -> bool {
     NAMESPACE.try_with(|namespace| namespace.contains('/')).unwrap_or_default()
 }
 
+/// Returns the namespace in Kubernetes for which the current task works.
+pub fn current_tenant() -> Option<String> {
+    NAMESPACE.try_with(|name| name.split('/').next().unwrap_or_default().to_owned()).ok().filter(|it| !it.is_empty())
+}
+
 /// Executes work for a namespace, such as a reconcile. The work keeps its reserved memory until it ends.
 pub fn run_for_namespace<T>(namespace: String, work: impl Future<Output = T>) -> impl Future<Output = T> {
     // Boxed, because otherwise each surrounding future would contain another copy of the future.

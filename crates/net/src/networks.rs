@@ -18,7 +18,11 @@ use reqwest::{
 };
 use tower::{BoxError, Service};
 
-use soak_limits::{LIMITS, fair::NAMESPACE};
+use crate::isolation::Isolation;
+use soak_limits::{
+    LIMITS,
+    fair::{self, NAMESPACE},
+};
 
 /// Networks in which services trust every client that can reach them. They are denied unless the administrator allows them.
 const DENIED: [&str; 15] = [
@@ -41,12 +45,23 @@ const DENIED: [&str; 15] = [
     "fd00:a9fe:a9fe::1/128",
 ];
 
+/// Maximum number of the addresses of one name.
+const MAX_ADDRESSES: usize = 64;
+
 /// Host to which the operator does not connect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostError {
     /// The address is in a denied network.
     #[error("{0} is in a denied network; an administrator can allow it with --allowed-networks")]
     Denied(String),
+    /// The address is internal, and doesn't belong to a namespace whose egress is restricted.
+    #[error(
+        "{host} is outside of the namespace, whose NetworkPolicy {policy} restricts egress; send the request from a pod, or ask an administrator to allow it with --shared-services or --allowed-networks"
+    )]
+    Isolated { host: String, policy: String },
+    /// The policies of the namespace can't be read.
+    #[error("failed to check the NetworkPolicies of the namespace: {0}")]
+    Unchecked(String),
     /// The host is neither a name nor an address.
     #[error("`{0}` is not a valid host")]
     Invalid(String),
@@ -56,11 +71,12 @@ pub enum HostError {
 #[derive(Clone, Debug)]
 pub struct Networks(Arc<NetworkLists>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct NetworkLists {
     allowed: Vec<IpNet>,
     denied: Vec<IpNet>,
     proxy: Option<reqwest::Proxy>,
+    isolation: Option<Arc<Isolation>>,
     /// Client for requests without a certificate authority. It is reused, because parsing the public authorities takes long.
     client: OnceLock<Client>,
 }
@@ -76,7 +92,7 @@ impl Networks {
     /// exceptions.
     pub fn new(allowed: Vec<IpNet>, mut denied: Vec<IpNet>) -> Self {
         denied.extend(DENIED.iter().filter_map(|network| network.parse::<IpNet>().ok()));
-        Self(Arc::new(NetworkLists { allowed, denied, proxy: None, client: OnceLock::new() }))
+        Self(Arc::new(NetworkLists { allowed, denied, proxy: None, isolation: None, client: OnceLock::new() }))
     }
 
     /// Returns the networks with a proxy for HTTPS. `exceptions` has the format of `NO_PROXY`.
@@ -86,8 +102,14 @@ impl Networks {
     /// Returns an error if the URL is invalid.
     pub fn with_proxy(&self, url: &str, exceptions: &str) -> Result<Self, reqwest::Error> {
         let proxy = Some(reqwest::Proxy::https(url)?.no_proxy(reqwest::NoProxy::from_string(exceptions)));
-        let (allowed, denied) = (self.0.allowed.clone(), self.0.denied.clone());
-        Ok(Self(Arc::new(NetworkLists { allowed, denied, proxy, client: OnceLock::new() })))
+        Ok(Self(Arc::new(NetworkLists { proxy, client: OnceLock::new(), ..(*self.0).clone() })))
+    }
+
+    /// Returns the networks with further limits for namespaces that restrict their egress.
+    #[must_use]
+    pub fn with_isolation(&self, isolation: Isolation) -> Self {
+        let isolation = Some(Arc::new(isolation));
+        Self(Arc::new(NetworkLists { isolation, client: OnceLock::new(), ..(*self.0).clone() }))
     }
 
     pub(crate) fn proxy(&self) -> Option<reqwest::Proxy> {
@@ -111,12 +133,27 @@ impl Networks {
 
     /// Checks the host of a URL if it is an address. Host names are checked when the client resolves them for a
     /// connection. Otherwise, the name could resolve to another address after the check.
-    pub fn check_host(&self, host: &str) -> Result<(), HostError> {
+    pub async fn check_host(&self, host: &str) -> Result<(), HostError> {
         // HTTP clients parse the host in this way, so that `0x7f.1` is 127.0.0.1.
         let url = Url::parse(&format!("http://{host}/")).map_err(|_| HostError::Invalid(host.to_owned()))?;
         match url.host_str().unwrap_or_default().trim_matches(['[', ']']).parse::<IpAddr>() {
             Ok(address) if !self.allows(address) => Err(HostError::Denied(host.to_owned())),
-            _ => Ok(()),
+            Ok(address) => self.check_isolation(host, address).await,
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Checks whether the namespace of the current task may reach an address.
+    async fn check_isolation(&self, host: &str, address: IpAddr) -> Result<(), HostError> {
+        let (Some(isolation), Some(namespace)) = (&self.0.isolation, fair::current_tenant()) else { return Ok(()) };
+        let address = embedded_ipv4(address).map_or(address.to_canonical(), IpAddr::V4);
+        if self.0.allowed.iter().any(|network| network.contains(&address)) {
+            return Ok(());
+        }
+        match isolation.find_policy(&namespace, host, address).await {
+            Ok(None) => Ok(()),
+            Ok(Some(policy)) => Err(HostError::Isolated { host: host.to_owned(), policy }),
+            Err(failure) => Err(HostError::Unchecked(failure.message)),
         }
     }
 
@@ -128,9 +165,18 @@ impl Networks {
     pub(crate) async fn resolve_allowed(self, name: String) -> Result<vec::IntoIter<SocketAddr>, BoxError> {
         let host = name.clone();
         let all = resolve_within_share(move || Ok((host.as_str(), 0).to_socket_addrs()?.collect::<Vec<_>>())).await?;
-        let allowed: Vec<SocketAddr> = all.iter().copied().filter(|address| self.allows(address.ip())).collect();
-        match all.first() {
-            Some(first) if allowed.is_empty() => Err(HostError::Denied(format!("{name} ({})", first.ip())).into()),
+        let (mut allowed, mut refusal) = (Vec::new(), None);
+        for address in all.into_iter().take(MAX_ADDRESSES) {
+            if !self.allows(address.ip()) {
+                refusal.get_or_insert(HostError::Denied(format!("{name} ({})", address.ip())));
+            } else if let Err(error) = self.check_isolation(&name, address.ip()).await {
+                refusal.get_or_insert(error);
+            } else {
+                allowed.push(address);
+            }
+        }
+        match refusal {
+            Some(refusal) if allowed.is_empty() => Err(refusal.into()),
             _ => Ok(allowed.into_iter()),
         }
     }
@@ -191,8 +237,8 @@ pub(crate) const TENANT_HEADER_VALUE: HeaderValue = HeaderValue::from_static("tr
 mod tests {
     use super::*;
 
-    #[test]
-    fn own_host_and_metadata_services_are_denied_in_any_notation() {
+    #[tokio::test]
+    async fn own_host_and_metadata_services_are_denied_in_any_notation() {
         let networks = Networks::default();
         for denied in [
             "127.0.0.1",
@@ -223,7 +269,7 @@ mod tests {
         }
         for url in ["http://127.1/", "http://2130706433/", "http://0x7f.1/", "http://[::1]:8080/"] {
             let url: reqwest::Url = url.parse().unwrap();
-            assert!(networks.check_host(url.host_str().unwrap()).is_err(), "{url}");
+            assert!(networks.check_host(url.host_str().unwrap()).await.is_err(), "{url}");
         }
     }
 

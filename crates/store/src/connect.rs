@@ -76,8 +76,7 @@ pub fn connect(
     settings: &StoreSettings,
 ) -> Result<ObjectStoreClient, StoreError> {
     secret.map_or(Ok(()), check_lengths)?;
-    // An error means that a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     let (scheme, rest) = spec.url.split_once("://").unwrap_or_default();
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     if scheme != "file" {
@@ -348,7 +347,7 @@ impl HttpConnector for TenantConnector {
 #[async_trait]
 impl HttpService for TenantConnector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        if let Err(refused) = self.0.networks.check_host(request.uri().host().unwrap_or_default()) {
+        if let Err(refused) = self.0.networks.check_host(request.uri().host().unwrap_or_default()).await {
             return Err(HttpError::new(HttpErrorKind::Request, refused));
         }
         LIMITS.store_requests.run(&NAMESPACE.try_with(Clone::clone).unwrap_or_default(), self.send(request)).await

@@ -87,7 +87,7 @@ pub async fn read(text: &[u8], networks: &Networks) -> Result<Config, InvalidKub
         return Err(bad("server must start with https:// or http://"));
     }
     let host = config.cluster_url.host().unwrap_or_default();
-    networks.check_host(host).map_err(|refused| InvalidKubeconfig(format!("server: {refused}")))?;
+    networks.check_host(host).await.map_err(|refused| InvalidKubeconfig(format!("server: {refused}")))?;
     Ok(config)
 }
 

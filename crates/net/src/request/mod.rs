@@ -88,9 +88,9 @@ impl Request {
     /// # Errors
     ///
     /// Returns an error if the address is in a denied network.
-    pub fn check_host(&self, networks: &Networks) -> Result<(), RequestFailure> {
+    pub async fn check_host(&self, networks: &Networks) -> Result<(), RequestFailure> {
         let host = self.url.host_str().unwrap_or_default();
-        networks.check_host(host).map_err(|refused| RequestFailure::forbidden_host(&refused))
+        networks.check_host(host).await.map_err(|refused| RequestFailure::forbidden_host(&refused))
     }
 }
 
@@ -132,7 +132,9 @@ impl RequestFailure {
     }
 
     fn forbidden_host(refused: &HostError) -> Self {
-        Self::permanent(Reason::AddressForbidden, refused.to_string())
+        let transient = matches!(refused, HostError::Unchecked(_));
+        let reason = if transient { Reason::InfrastructureError } else { Reason::AddressForbidden };
+        Self { reason, message: refused.to_string(), transient }
     }
 }
 
@@ -143,8 +145,7 @@ fn http_client(request: &Request, networks: &Networks) -> Result<Client, Request
     if let (true, Some(client)) = (is_shared, slot.get()) {
         return Ok(client.clone());
     }
-    // An error means that a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     let builder = Client::builder()
         .user_agent(concat!("soak-operator/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT)
@@ -155,10 +156,7 @@ fn http_client(request: &Request, networks: &Networks) -> Result<Client, Request
         .http1_only()
         .no_proxy()
         .dns_resolver(networks.clone())
-        .redirect(redirect::Policy::custom({
-            let networks = networks.clone();
-            move |attempt| if follows_redirects { check_redirect(attempt, &networks) } else { attempt.stop() }
-        }));
+        .redirect(if follows_redirects { redirect::Policy::custom(check_redirect) } else { redirect::Policy::none() });
     let builder = url.domain().zip(address).into_iter().fold(builder, |it, (host, address)| it.resolve(host, address));
     let builder =
         with_access(builder, tls, networks).map_err(|problem| RequestFailure::permanent(Reason::Invalid, problem))?;
@@ -194,7 +192,7 @@ pub fn bounded_client(timeout: Duration, networks: &Networks) -> Result<Client, 
 ///
 /// Returns an error if TLS can't be set up.
 pub fn bounded_client_with(tls: &soak_tls::Settings, timeout: Duration, networks: &Networks) -> Result<Client, String> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     let builder = Client::builder()
         .user_agent(concat!("soak-operator/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT.min(timeout))
@@ -209,15 +207,21 @@ pub fn bounded_client_with(tls: &soak_tls::Settings, timeout: Duration, networks
     with_access(builder, tls, networks)?.build().map_err(|error| root_cause(&error))
 }
 
-/// Follows redirects only on the same host, because other hosts must not receive the headers.
-fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redirect::Action {
-    let same_host = attempt.previous().last().is_some_and(|from| from.host_str() == attempt.url().host_str());
-    match networks.check_host(attempt.url().host_str().unwrap_or_default()) {
-        Err(refused) => attempt.error(refused),
-        Ok(()) if !same_host => attempt.stop(),
-        Ok(()) if attempt.previous().len() <= MAX_REDIRECTS => attempt.follow(),
-        Ok(()) => attempt.error(format!("more than {MAX_REDIRECTS} redirects")),
+/// Follows redirects only within the origin, because other servers must not receive the headers.
+fn check_redirect(attempt: redirect::Attempt<'_>) -> redirect::Action {
+    if !attempt.previous().last().is_some_and(|from| has_same_server(from, attempt.url())) {
+        attempt.stop()
+    } else if attempt.previous().len() <= MAX_REDIRECTS {
+        attempt.follow()
+    } else {
+        attempt.error(format!("more than {MAX_REDIRECTS} redirects"))
     }
+}
+
+/// Returns whether two URLs have the same origin, or the second one only adds TLS on the usual ports.
+fn has_same_server(from: &Url, to: &Url) -> bool {
+    let is_upgrade = (from.scheme(), from.port(), to.scheme(), to.port()) == ("http", None, "https", None);
+    from.origin() == to.origin() || is_upgrade && from.host() == to.host()
 }
 
 /// Sends a request once and returns the response with `status`, `headers`, `body` and `json`. `json` is null if the
@@ -227,7 +231,7 @@ fn check_redirect(attempt: redirect::Attempt<'_>, networks: &Networks) -> redire
 /// Only the connection has a timeout, so callers must limit the total time. The current task keeps the memory of the response until it
 /// ends, see [`memory::reserve`](soak_limits::memory::reserve).
 pub async fn send(request: &Request, networks: &Networks) -> Result<Value, RequestFailure> {
-    request.check_host(networks)?;
+    request.check_host(networks).await?;
     let Request { url, method, headers, body, tls, .. } = request;
     let _memory = reserve_memory(headers, &[Some(url.as_str()), body.as_deref()], tls.bytes())?;
     // A new client has a copy of all public certificate authorities, so it is created after the wait.

@@ -57,12 +57,27 @@ async fn own_host_is_denied_by_address_and_by_name() {
 }
 
 #[tokio::test]
-async fn redirect_to_other_host_is_not_followed() {
+async fn redirect_to_other_origin_is_not_followed() {
     let (target, count) = server("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n".into()).await;
-    let location = target.replace("127.0.0.1", "localhost");
-    let (url, _) = server(format!("HTTP/1.1 302 Found\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n")).await;
-    let response = send(&parsed(&url, "GET"), &Networks::allow_all()).await.unwrap();
-    assert_eq!((&response["status"], count.load(Ordering::Relaxed)), (&json!(302), 0));
+    for location in [target.replace("127.0.0.1", "localhost"), target] {
+        let (url, _) = server(format!("HTTP/1.1 302 Found\r\nLocation: {location}\r\nContent-Length: 0\r\n\r\n")).await;
+        let response = send(&parsed(&url, "GET"), &Networks::allow_all()).await.unwrap();
+        assert_eq!((&response["status"], count.load(Ordering::Relaxed)), (&json!(302), 0), "{location}");
+    }
+}
+
+#[test]
+fn redirect_may_add_tls_but_not_remove_it() {
+    for (from, to, is_followed) in [
+        ("https://shop/a", "https://shop:443/b", true),
+        ("http://shop/", "https://shop/", true),
+        ("https://shop/", "http://shop/", false),
+        ("https://shop:8443/", "http://shop:8443/", false),
+        ("http://shop/", "https://shop:8443/", false),
+        ("http://shop/", "https://login/", false),
+    ] {
+        assert_eq!(has_same_server(&from.parse().unwrap(), &to.parse().unwrap()), is_followed, "{from} to {to}");
+    }
 }
 
 #[tokio::test]
