@@ -162,6 +162,41 @@ async fn history_starts_with_existing_runs_and_has_those_with_short_ttl() {
 }
 
 #[tokio::test]
+async fn site_has_logs_only_on_request() {
+    let mut nightly = Nightly::create(json!({})).await;
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["pods", "pods/log", "events"], "verbs": ["get", "list", "watch"]}]);
+    nightly.namespace.allow("evidence", rules).await;
+    let command = ["sh", "-c", "while echo panic: customer $((4700 + 11)); do sleep 1; done"];
+    let containers = json!([{"name": "shop", "image": "localhost/busybox:1", "command": command}]);
+    let pod = json!({"terminationGracePeriodSeconds": 0, "containers": containers});
+    nightly
+        .namespace
+        .apply(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shop"}, "spec": pod}))
+        .await;
+    let object_ref = json!({"apiVersion": "v1", "kind": "Pod", "name": "shop"});
+    let steps = json!([
+        {"name": "ready", "wait": {"objectRef": object_ref, "successCondition": "ready(object)"}},
+        {"name": "serve", "sleep": {"duration": "4s"}},
+    ]);
+    nightly.run_fields = json!({
+        "cycles": 1, "phases": [{"name": "p", "steps": steps}], "criteria": {},
+        "monitors": [{"name": "logs", "podLogs": {"patterns": ["^panic"]}}],
+    });
+    let _operator = Operator::start(&nightly.namespace);
+    nightly.apply(100).await;
+    plugin(&nightly.namespace, &["trigger", "nightly", "--name", "n1", "--wait"]);
+    nightly.entry("n1").await;
+    for options in [&[][..], &["--logs"]] {
+        let site = format!("{}/{}-{}", env!("CARGO_TARGET_TMPDIR"), nightly.namespace.name, options.len());
+        nightly.call(&[&["history", "nightly", "-o", &site], options].concat());
+        let search = std::process::Command::new("grep").args(["-rl", "customer 4711", &site]).output().unwrap();
+        assert_eq!(search.status.success(), !options.is_empty(), "{}", String::from_utf8_lossy(&search.stdout));
+    }
+    nightly.namespace.delete().await;
+}
+
+#[tokio::test]
 async fn report_and_notification_say_since_when_and_what_has_changed() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

@@ -1,8 +1,7 @@
 //! Removes the values of Secrets from statuses, events, records, logs and reports.
 //!
 //! Observations of steps and logs are redacted when the operator reads them. All other output is derived from them. The
-//! operator knows only the values of Secrets that the service account of the run can read. A pod can also mount other
-//! Secrets, and their values are not redacted.
+//! operator knows only the values of Secrets that the service account of the run can read. If it can't read one, it withholds the logs.
 
 mod encodings;
 
@@ -31,6 +30,7 @@ use soak_api::{
     text,
 };
 use soak_limits::{LIMITS, memory::CacheMemory};
+use soak_net::cluster::error::{ApiFailure, Class};
 use soak_plan::{StepObservation, StepResult, permissions::secret_names, protocol::observations::MAX_OBSERVED_MESSAGE};
 
 /// Replacement for a value.
@@ -50,6 +50,9 @@ const MAX_VALUES: usize = 8_192;
 const CHUNK_SIZE: u64 = 1 << 20;
 /// Time after which the Secrets are read again.
 const SECRET_TTL: Duration = Duration::from_mins(1);
+/// Number of further attempts to read a Secret, and the time before each.
+const RETRIES: u32 = 3;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Interval between two requests for memory.
 const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -61,9 +64,27 @@ pub struct Redactor(Arc<SecretValues>);
 struct SecretValues {
     /// Values in descending order of length, so that a value is replaced before a shorter one that it contains.
     strings: Vec<String>,
-    /// Whether a Secret could not be read, so that logs can contain further values.
-    is_incomplete: bool,
+    /// Secret that could not be read, so that logs can contain further values.
+    unread: Option<Unread>,
     _memory: CacheMemory,
+}
+
+/// Reason why the values of a Secret are unknown.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unread {
+    #[error("the service account may not get Secret {0}")]
+    Forbidden(String),
+    #[error("the API server didn't return Secret {0}")]
+    Unavailable(String),
+    #[error("the Secrets are too many or too large")]
+    TooLarge,
+}
+
+impl Unread {
+    /// Returns the text that stands for a log.
+    pub fn in_place_of_log(&self) -> String {
+        format!("the log is withheld, because it can't be redacted: {self}")
+    }
 }
 
 /// Redactors of all runs, by namespace and the digest of their Secrets. Runs with equal Secrets share one.
@@ -71,22 +92,22 @@ struct SecretValues {
 pub struct Redactors(Mutex<HashMap<(String, String), Weak<SecretValues>>>);
 
 impl Redactors {
-    /// Returns the redactor for the values that `read` returns, and whether it could read all Secrets. Waits until the namespace has
-    /// memory for the redactor.
-    async fn get<F>(&self, namespace: &str, read: impl Fn() -> F) -> (Redactor, bool)
+    /// Returns the redactor for the values that `read` returns. Waits until the namespace has memory for the redactor.
+    async fn get<F>(&self, namespace: &str, read: impl Fn() -> F) -> Redactor
     where
-        F: Future<Output = (Vec<ByteString>, bool)>,
+        F: Future<Output = (Vec<ByteString>, Option<Unread>)>,
     {
         let mut memory = CacheMemory::for_namespace(namespace);
         loop {
-            let (values, complete) = LIMITS.secret_readers.run(namespace, read()).await;
-            let (key, bytes) =
-                ((namespace.to_owned(), digest(&json!((&values, complete)).to_string())), estimate_memory(&values));
+            let (values, unread) = LIMITS.secret_readers.run(namespace, read()).await;
+            let content = json!((&values, unread.as_ref().map(Unread::to_string)));
+            let (key, bytes) = ((namespace.to_owned(), digest(&content.to_string())), estimate_memory(&values));
+            drop(content);
             if let Some(known) = self.find(&key) {
-                return (known, complete);
+                return known;
             }
             if memory.resize(bytes).is_ok() {
-                return (self.insert(key, Redactor::with_memory(values, complete, memory)), complete);
+                return self.insert(key, Redactor::with_memory(values, unread, memory));
             }
             // The values don't count towards any limit, so the task reads them again when it has the memory.
             drop(values);
@@ -120,10 +141,10 @@ impl Redactor {
     /// Creates a redactor for these values and their encodings.
     #[cfg(test)]
     pub(crate) fn new(values: impl IntoIterator<Item = ByteString>) -> Self {
-        Self::with_memory(values, true, CacheMemory::default())
+        Self::with_memory(values, None, CacheMemory::default())
     }
 
-    fn with_memory(values: impl IntoIterator<Item = ByteString>, is_complete: bool, memory: CacheMemory) -> Self {
+    fn with_memory(values: impl IntoIterator<Item = ByteString>, unread: Option<Unread>, memory: CacheMemory) -> Self {
         let mut all: Vec<String> = Vec::new();
         for value in values {
             let encoded = json!(value).as_str().unwrap_or_default().to_owned();
@@ -144,7 +165,7 @@ impl Redactor {
         all.sort_unstable_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
         all.dedup();
         all.truncate(MAX_VALUES);
-        Self(Arc::new(SecretValues { strings: all, is_incomplete: !is_complete, _memory: memory }))
+        Self(Arc::new(SecretValues { strings: all, unread, _memory: memory }))
     }
 
     /// Returns whether there are no values to redact.
@@ -152,9 +173,22 @@ impl Redactor {
         self.0.strings.is_empty()
     }
 
-    /// Returns whether lines of logs may appear in the status, in events and in notifications.
+    /// Returns whether lines of logs may be stored or shown.
     pub fn can_publish_logs(&self) -> bool {
-        !self.0.is_incomplete
+        self.0.unread.is_none()
+    }
+
+    /// Returns why they may not.
+    pub fn unread(&self) -> Option<&Unread> {
+        self.0.unread.as_ref()
+    }
+
+    /// Replaces the values in a log, or the whole log if some values are unknown.
+    pub fn redact_log(&self, log: String) -> String {
+        match self.unread() {
+            Some(unread) if !log.is_empty() => unread.in_place_of_log(),
+            _ => self.redact(log),
+        }
     }
 
     /// Replaces the values in a string.
@@ -371,45 +405,59 @@ pub async fn load_for(
     let names = secret_names();
     let client = || ctx.controller.clusters.operator_cluster().clients.client(&identity.account()).ok();
     let secrets = (!names.is_empty()).then(client).flatten().map(|client| Api::namespaced(client, &identity.namespace));
-    let (redactor, complete) = ctx.redactors.get(&identity.namespace, || read_values(secrets.as_ref(), &names)).await;
-    cache.set_redactor(redactor.clone(), complete);
+    let mut redactor = ctx.redactors.get(&identity.namespace, || read_values(secrets.as_ref(), &names)).await;
+    let is_complete = redactor.can_publish_logs();
+    // An outage of the API server must not cost the logs of its time.
+    if matches!(redactor.unread(), Some(Unread::Unavailable(_)))
+        && let Some(earlier) = cache.redactor(Duration::MAX).filter(Redactor::can_publish_logs)
+    {
+        redactor = earlier;
+    }
+    cache.set_redactor(redactor.clone(), is_complete);
     redactor
 }
 
 /// Returns a redactor for Secrets in any namespace or cluster, which is not cached. `namespace` is that of the run.
 pub async fn load_other(ctx: &RunContext, namespace: &str, secrets: &Api<Secret>, names: &[String]) -> Redactor {
-    ctx.redactors.get(namespace, || read_values(Some(secrets), names)).await.0
+    ctx.redactors.get(namespace, || read_values(Some(secrets), names)).await
 }
 
-/// Returns the values of Secrets, and whether all Secrets could be read.
-async fn read_values(secrets: Option<&Api<Secret>>, names: &[String]) -> (Vec<ByteString>, bool) {
-    let (mut values, mut complete) = (Vec::new(), true);
-    if let Some(secrets) = secrets {
-        let mut bytes = 0;
-        for name in names {
-            match secrets.get_opt(name).await {
-                Ok(found) => {
-                    let found: Vec<ByteString> =
-                        found.and_then(|secret| secret.data).unwrap_or_default().into_values().collect();
-                    bytes += found.iter().map(|value| VALUE_BYTES + value.0.len()).sum::<usize>();
-                    if bytes > MAX_BYTES {
-                        warn!(
-                            secret = name,
-                            limit = MAX_BYTES,
-                            "the values of Secrets are too large to be redacted in logs"
-                        );
-                        return (values, false);
-                    }
-                    values.extend(found);
+/// Returns the values of Secrets, and the first reason why some are missing.
+async fn read_values(secrets: Option<&Api<Secret>>, names: &[String]) -> (Vec<ByteString>, Option<Unread>) {
+    let (mut values, mut unread, mut bytes) = (Vec::new(), None, 0);
+    let Some(secrets) = secrets else { return (values, unread) };
+    for name in names {
+        // After one failure, the logs are withheld anyway.
+        let retries = if unread.is_none() { RETRIES } else { 0 };
+        match read_secret(secrets, name, retries).await {
+            Ok(found) => {
+                bytes += found.iter().map(|value| VALUE_BYTES + value.0.len()).sum::<usize>();
+                if bytes > MAX_BYTES {
+                    warn!(secret = name, limit = MAX_BYTES, "the values of Secrets are too large to be redacted");
+                    return (values, Some(Unread::TooLarge));
                 }
-                Err(error) => {
-                    warn!(secret = name, %error, "failed to read a Secret, so its values are not redacted");
-                    complete = false;
-                }
+                values.extend(found);
             }
+            Err(reason) => unread = unread.or(Some(reason)),
         }
     }
-    (values, complete)
+    (values, unread)
+}
+
+async fn read_secret(secrets: &Api<Secret>, name: &str, mut retries: u32) -> Result<Vec<ByteString>, Unread> {
+    loop {
+        let failure = match secrets.get_opt(name).await {
+            Ok(found) => return Ok(found.and_then(|secret| secret.data).unwrap_or_default().into_values().collect()),
+            Err(error) => ApiFailure::from(error),
+        };
+        if failure.class == Class::Forbidden || retries == 0 {
+            warn!(secret = name, %failure, "failed to read a Secret, so logs are withheld");
+            let reason = if failure.class == Class::Forbidden { Unread::Forbidden } else { Unread::Unavailable };
+            return Err(reason(name.to_owned()));
+        }
+        retries -= 1;
+        sleep(RETRY_DELAY).await;
+    }
 }
 
 #[cfg(test)]
@@ -529,9 +577,9 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let (redactors, mut kept) = (Redactors::default(), Vec::new());
         let start =
-            |namespace, number: usize| redactors.get(namespace, move || std::future::ready((secret(number), true)));
+            |namespace, number: usize| redactors.get(namespace, move || std::future::ready((secret(number), None)));
         let get = |namespace, number: usize| {
-            let redactor = async move { start(namespace, number).await.0 };
+            let redactor = async move { start(namespace, number).await };
             runtime.block_on(async { tokio::time::timeout(MEMORY_POLL_INTERVAL * 4, redactor).await.ok() })
         };
         let equal = allocation_counter::measure(|| kept.extend((0..10).map(|_| get("redacting", 0).unwrap())));
@@ -615,9 +663,10 @@ mod tests {
         result.failure.as_mut().unwrap().exit_code = Some(1);
         result.outputs.insert("PASSWORD".into(), OutputValue::Text("hunter22".into()));
         let observation = StepObservation::Finished(result);
-        let incomplete = Redactor::with_memory([], false, CacheMemory::default());
+        let incomplete = Redactor::with_memory([], Some(Unread::Forbidden("db".into())), CacheMemory::default());
         let clean = format!("{:?}", incomplete.redact_observation(observation.clone()));
         assert!(!clean.contains("hunter22") && clean.contains("exit code 1; the log is not shown"), "{clean}");
+        assert!(incomplete.redact_log("hunter22".into()).ends_with("the service account may not get Secret db"));
         assert_eq!(Redactor::default().redact_observation(observation.clone()), observation);
     }
 }

@@ -38,6 +38,27 @@ async fn evidence_has_pod_that_rollout_has_removed() {
 }
 
 #[tokio::test]
+async fn logs_are_withheld_if_secret_of_their_pod_is_unreadable() {
+    let namespace = Namespace::create("withheld").await;
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
+    create_secret(&namespace).await;
+    namespace.apply(workload("Deployment", "shop", r#"while echo "panic: $PASSWORD"; do sleep 1; done"#)).await;
+    let ready = json!({"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}, "successCondition": "ready(object)"});
+    let steps = json!([{"name": "ready", "wait": ready}, {"name": "serve", "sleep": {"duration": "4s"}}]);
+    let logs = json!({"selector": {"matchLabels": {"app": "shop"}}, "patterns": ["^panic"]});
+    // The spec doesn't name the Secret, so its roles lack it.
+    let spec = json!({"cycles": 1, "phases": [{"name": "p", "steps": steps}], "monitors": [{"name": "logs", "podLogs": logs}]});
+    start_with_roles(&namespace, "withheld", spec).await;
+    let run = namespace.wait_until_finished("withheld").await;
+    assert_eq!(phase(&run), RunPhase::Failed);
+    let cycle = namespace.records(&run, "cycle").await[0].to_string();
+    assert!(cycle.contains("the service account may not get Secret database"), "{cycle}");
+    let summary = namespace.records(&run, "summary").await[0].to_string();
+    assert!([cycle, summary, json!(run).to_string()].iter().all(|text| !text.contains(PASSWORD)));
+    namespace.delete().await;
+}
+
+#[tokio::test]
 async fn log_monitor_follows_restarted_and_replaced_pods() {
     let namespace = Namespace::create("pod-logs").await;
     let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);

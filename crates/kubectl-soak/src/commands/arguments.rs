@@ -347,6 +347,9 @@ pub(super) struct HistoryOptions {
     /// Directory for a static site with the reports that still exist. Reports that are already in it are kept.
     #[arg(short, long, value_name = "DIR", value_parser = parse_directory)]
     pub(super) output: Option<PathBuf>,
+    /// Include the logs of the system and of steps in the reports of the site. Logs often have the data of users.
+    #[arg(long, requires = "output")]
+    pub(super) logs: bool,
     /// Print JSON instead of a table.
     #[arg(long, conflicts_with = "output")]
     pub(super) json: bool,

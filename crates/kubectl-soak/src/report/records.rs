@@ -5,7 +5,10 @@ use std::{borrow::Borrow, collections::BTreeMap};
 use soak_api::{
     MetricName, RequestFigure,
     checkpoint::{CycleCounts, Outcome, SectionKind},
-    records::{CycleRecord, Environment, LoadRecord, LogRecord, MonitorRecord, RunRef, StepRecord, SummaryRecord},
+    records::{
+        CycleRecord, Environment, EvidenceRecord, LoadRecord, LogRecord, MonitorRecord, RunRef, StepRecord,
+        SummaryRecord,
+    },
     spec::load::MAX_LOADS,
 };
 use soak_store::{RecordPart, StoredRecord};
@@ -30,6 +33,29 @@ pub struct RunRecords {
 }
 
 impl RunRecords {
+    /// Removes the logs of the system and of steps, so that a report can be published.
+    pub fn remove_logs(&mut self) {
+        let remove =
+            |evidence: &mut Option<EvidenceRecord>, monitors: &mut [MonitorRecord], loads: &mut [LoadRecord]| {
+                evidence.iter_mut().flat_map(EvidenceRecord::logs_mut).for_each(String::clear);
+                for line in monitors.iter_mut().flat_map(|monitor| &mut monitor.lines) {
+                    line.text = "(left out)".into();
+                }
+                for load in loads {
+                    load.last_exception = None;
+                }
+            };
+        for record in self.setup.iter_mut().chain(&mut self.cycles).chain(&mut self.cleanup) {
+            remove(&mut record.evidence, &mut record.monitors, &mut record.loads);
+            for step in record.phases.iter_mut().flat_map(|phase| &mut phase.steps) {
+                step.log = None;
+            }
+        }
+        if let Some(summary) = &mut self.summary {
+            remove(&mut summary.evidence, &mut summary.monitors, &mut summary.loads);
+        }
+    }
+
     /// Returns the samples of the monitor that a metric belongs to.
     pub(crate) fn monitor_of(&self, metric: MetricName<'_>) -> Option<&MonitorRecord> {
         let MetricName::Monitor { monitor, .. } = metric else { return None };

@@ -28,9 +28,7 @@ pub(super) fn add(found: &mut Requirements, spec: &SoakRunSpec, scope: &Scope) {
         // The run reports a failed connection with a more precise reason.
         found.collector(field, "", scope).add_as(Necessity::Expected, &["get"], &Objects::secret(name));
     }
-    let necessity = Necessity::Optional(
-        "the values of the Secret are not redacted in records, and logs stay out of the status, events and notifications",
-    );
+    let necessity = Necessity::Optional("logs are withheld, because the values of the Secret can't be redacted");
     for name in secret_names(spec).iter().filter(|name| connections.iter().all(|(_, other)| other != name)) {
         found.collector("the redaction", "", scope).add_as(necessity, &["get"], &Objects::secret(name));
     }

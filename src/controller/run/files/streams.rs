@@ -155,7 +155,7 @@ impl LogFollower {
         let redactor = self.context.redactor().await;
         let tail = log.tail();
         LogRecord {
-            text: redactor.redact(tail.text),
+            text: redactor.redact_log(tail.text),
             truncated: tail.truncated,
             bytes: log.bytes(),
             file: Some(self.file.clone()),
@@ -191,7 +191,7 @@ pub fn file_name(part: RecordPart, phase: &str, step: &str, attempt: u32) -> Str
 pub fn compress(redactor: &Redactor, log: &ContainerLog) -> std::io::Result<Vec<u8>> {
     blocking::run_blocking(|| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(redactor.redact(log.text()).as_bytes())?;
+        encoder.write_all(redactor.redact_log(log.text()).as_bytes())?;
         encoder.finish()
     })
 }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use crate::controller::run::{
     context::{TaskContext, run_identity},
-    redaction::{self, Redactor},
+    redaction::{self, Redactor, Unread},
 };
 use soak_actions::evidence::{Kept, LINE_BYTES, LOG_BYTES, MAX_EVENTS, MAX_PODS, Selection, SystemPods};
 use soak_api::{
@@ -43,14 +43,20 @@ pub(super) async fn collect(
     }
     let record = EvidenceRecord { at: clock::now().trunc_subsecs(3), ..EvidenceRecord::default() };
     let redactors = vec![redaction::load(&task_ctx.ctx, &task_ctx.run).await];
-    let mut collector = Collector { task_ctx, since, record, redactors };
+    let mut collector = Collector { task_ctx, since, record, redactors, has_all_names: true };
     if timeout(TIMEOUT, Box::pin(collector.add_all())).await.is_err() {
         collector.record.problems.push(format!("failed to read all pods within {} s", TIMEOUT.as_secs()));
     }
+    let withheld = collector.withheld();
     let Collector { mut record, redactors, .. } = collector;
     let clean = |line: &str| text::cut(&redactors.iter().fold(line.to_owned(), |line, it| it.redact(line)), LINE_BYTES);
-    monitors.iter_mut().flat_map(|monitor| &mut monitor.lines).for_each(|line| line.text = clean(&line.text));
-    record.logs_mut().for_each(|log| *log = log.lines().map(|line| clean(line) + "\n").collect());
+    for line in monitors.iter_mut().flat_map(|monitor| &mut monitor.lines) {
+        line.text = withheld.clone().unwrap_or_else(|| clean(&line.text));
+    }
+    for log in record.logs_mut() {
+        *log = if withheld.is_some() { String::new() } else { log.lines().map(|line| clean(line) + "\n").collect() };
+    }
+    record.problems.extend(withheld);
     record.shorten_logs(LOG_BYTES);
     record.events.truncate(MAX_EVENTS);
     record.events.sort_by_key(|event| event.at);
@@ -134,9 +140,20 @@ struct Collector<'a> {
     record: EvidenceRecord,
     /// Redactors for the Secrets of the spec, and for those of the selected pods.
     redactors: Vec<Redactor>,
+    /// Whether the pods of each selection use at most [`MAX_SECRETS`].
+    has_all_names: bool,
 }
 
 impl Collector<'_> {
+    /// Returns the text that stands for the logs, if they can have values that no redactor knows.
+    fn withheld(&self) -> Option<String> {
+        if self.redactors.len() <= self.task_ctx.plan.evidence.len() {
+            return Some("the log is withheld, because the Secrets of the pods are unknown".into());
+        }
+        let too_many = (!self.has_all_names).then_some(&Unread::TooLarge);
+        self.redactors.iter().find_map(Redactor::unread).or(too_many).map(Unread::in_place_of_log)
+    }
+
     async fn add_all(&mut self) {
         if let Err(error) = memory::reserve(MEMORY).await {
             return self.record.problems.push(error.to_string());
@@ -155,16 +172,11 @@ impl Collector<'_> {
     async fn add(&mut self, selection: &PodSelection, kept: Kept, limit: usize) -> Result<(), String> {
         let (ctx, identity) = (&self.task_ctx.ctx, run_identity(&self.task_ctx.run));
         let Selected { pods, selection, cluster_name } = select(self.task_ctx, selection).await?;
-        let names: Vec<String> = pods.secret_names().union(&kept.secret_names).take(MAX_SECRETS).cloned().collect();
+        let mut names: Vec<String> = pods.secret_names().union(&kept.secret_names).cloned().collect();
+        self.has_all_names &= names.len() <= MAX_SECRETS;
+        names.truncate(MAX_SECRETS);
         let secrets = Api::namespaced(selection.client, &selection.namespace);
-        let redactor = redaction::load_other(ctx, &identity.namespace, &secrets, &names).await;
-        if !redactor.can_publish_logs() {
-            let names = names.join(", ");
-            self.record
-                .problems
-                .push(format!("failed to read Secrets of the pods, so the logs can contain their values: {names}"));
-        }
-        self.redactors.push(redactor);
+        self.redactors.push(redaction::load_other(ctx, &identity.namespace, &secrets, &names).await);
 
         let current = pods.describe(limit, self.since, &mut self.record.problems).await;
         for mut pod in kept.combine(current).into_iter().take(limit) {

@@ -141,7 +141,7 @@ impl LogReader<'_> {
             Ok(tail) => {
                 let bytes = tail.text.len() as u64;
                 Some(LogRecord {
-                    text: self.redactor.redact(tail.text),
+                    text: self.redactor.redact_log(tail.text),
                     truncated: tail.truncated,
                     bytes,
                     file: None,

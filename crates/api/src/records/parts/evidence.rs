@@ -17,7 +17,7 @@ pub struct EvidenceRecord {
     /// Up to 30 events of the pods during the section, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<EventRecord>,
-    /// Reasons why data is missing or not redacted.
+    /// Reasons why data is missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
 }

@@ -59,7 +59,7 @@ pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result
         None if options.json => print_data(&nights.to_json(), DataFormat::Json),
         None => print(&nights.to_text()),
         Some(directory) => {
-            let links = write_reports(source, &entries, directory).await?;
+            let links = write_reports(source, &entries, directory, options.logs).await?;
             write_files(directory, vec![("index.html", nights.to_html(&links)?)])?;
             // Otherwise, GitHub Pages runs Jekyll, which hides artifacts whose names start with `_` or a dot.
             let path = directory.join(".nojekyll");
@@ -73,13 +73,14 @@ async fn write_reports(
     source: Source<'_>,
     entries: &[HistoryEntry],
     site: &Path,
+    has_logs: bool,
 ) -> Result<Vec<Option<String>>, CliError> {
     let is_missing = |entry: &&HistoryEntry| report_path(&entry.run).is_some_and(|path| !site.join(path).exists());
     let missing: Vec<&HistoryEntry> = entries.iter().filter(is_missing).collect();
     let places = Places::open(source, &missing).await?;
     let write = |entry| {
         let source = places.of(entry);
-        async move { write_report(source?, &entry.run, site).await.err().map(|error| (&entry.run.name, error)) }
+        async move { write_report(source?, &entry.run, site, has_logs).await.err().map(|error| (&entry.run.name, error)) }
     };
     let mut failures = stream::iter(missing).map(write).buffered(CONCURRENT_REPORTS);
     while let Some(failure) = failures.next().await {
@@ -137,12 +138,15 @@ fn report_path(run: &RunRef) -> Option<String> {
     is_plain.then(|| format!("runs/{directory}/report.html"))
 }
 
-async fn write_report(source: Source<'_>, run: &RunRef, site: &Path) -> Result<(), CliError> {
+async fn write_report(source: Source<'_>, run: &RunRef, site: &Path, has_logs: bool) -> Result<(), CliError> {
     let records = match source {
         Source::Cluster(_) => Some(source.records(&run.name, Some(run.attempt)).await?),
         Source::Archive(archive) => archive.read(run).await?,
     };
-    let (Some(records), Some(path)) = (records, report_path(run)) else { return Ok(()) };
+    let (Some(mut records), Some(path)) = (records, report_path(run)) else { return Ok(()) };
+    if !has_logs {
+        records.remove_logs();
+    }
     let (page, mut report) = (site.join(path), report::create_report(&records, None));
     let directory = page.parent().unwrap_or(site);
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
