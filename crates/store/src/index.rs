@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 use futures::{FutureExt, StreamExt, TryStreamExt, future, stream};
 use object_store::{ObjectMeta, path::Path};
+use serde::Deserialize;
 
 use super::{
     configmap::RecordPart,
@@ -12,7 +13,7 @@ use super::{
     objects::{INDEX_FILE, ObjectStoreClient, read_each, record_file_name},
 };
 use soak_api::{
-    limits,
+    SoakSchedule, limits,
     records::{Index, IndexSchema, IndexedFile, RunRef, digest},
     spec::object_store::ArchiveRetention,
 };
@@ -25,10 +26,18 @@ const MAX_PATHS_LENGTH: usize = 4 << 20;
 /// Run attempt in the object store.
 #[derive(Clone, Debug, PartialEq)]
 struct StoredAttempt {
+    /// Name of the run.
+    name: String,
     directory: Path,
     /// Modification time of the index. `None` until the attempt has finished.
     ended_at: Option<DateTime<Utc>>,
     bytes: u64,
+}
+
+impl StoredAttempt {
+    fn summary(&self) -> Path {
+        self.directory.clone().join(record_file_name(RecordPart::Summary))
+    }
 }
 
 impl ObjectStoreClient {
@@ -89,13 +98,14 @@ impl ObjectStoreClient {
         Ok(Some(IndexedFile { path, bytes, digest }))
     }
 
-    /// Deletes finished run attempts that exceed the retention of the namespace. Keeps the attempt `run`, and the runs with the names in
-    /// `baseline`. Returns the number of deleted attempts.
+    /// Deletes finished run attempts that exceed the retention, among those with the name of `run` or of its schedule. Keeps the attempt
+    /// `run`, and the runs with the names in `baseline`. Returns the number of deleted attempts.
     ///
-    /// The index of an attempt is deleted last, so that the next cleanup can continue an interrupted deletion.
+    /// The summary and the index of an attempt are deleted last, so that the next cleanup can continue an interrupted deletion.
     pub async fn delete_expired(
         &self,
         run: &RunRef,
+        schedule: Option<&str>,
         baseline: &[String],
         retention: &ArchiveRetention,
         now: DateTime<Utc>,
@@ -113,24 +123,62 @@ impl ObjectStoreClient {
             attempts.len() < MAX_ATTEMPTS && bytes < MAX_PATHS_LENGTH
         })
         .await?;
-        let attempts: Vec<StoredAttempt> = attempts.into_values().collect();
+        let attempts = self.keep_related(attempts.into_values(), run, schedule).await?;
         let mut expired_attempts = find_expired(&attempts, &self.attempt_directory(run), retention, now);
-        let kept: Vec<Path> = baseline.iter().map(|name| root.clone().join(name.as_str())).collect();
-        expired_attempts.retain(|attempt| !kept.iter().any(|run| attempt.directory.prefix_matches(run)));
+        expired_attempts.retain(|attempt| !baseline.contains(&attempt.name));
         let mut deleted = 0;
         for attempt in &expired_attempts {
-            let index = attempt.directory.clone().join(INDEX_FILE);
+            let last = [attempt.summary(), attempt.directory.clone().join(INDEX_FILE)];
             let batch = self.list_batch(&attempt.directory, None).await?;
-            for path in batch.files.keys().filter(|path| **path != index) {
+            for path in batch.files.keys().filter(|path| !last.contains(path)) {
                 self.delete_file(path).await?;
             }
             // Deleting all files of a long run could take longer than the summary may.
             if batch.next.is_none() {
-                self.delete_file(&index).await?;
+                for path in &last {
+                    self.delete_file(path).await?;
+                }
                 deleted += 1;
             }
         }
         Ok(deleted)
+    }
+
+    /// Returns the attempts with the name of a run, and those of its schedule.
+    async fn keep_related(
+        &self,
+        attempts: impl Iterator<Item = StoredAttempt>,
+        run: &RunRef,
+        schedule: Option<&str>,
+    ) -> Result<Vec<StoredAttempt>, StoreError> {
+        let mut related = Vec::new();
+        for attempt in attempts {
+            let is_related = match (schedule, SoakSchedule::name_in(&attempt.name)) {
+                _ if attempt.name == run.name => true,
+                (Some(own), Some(other)) => own == other,
+                // Only the summary of a triggered run names its schedule.
+                (Some(own), None) if attempt.name.starts_with(own) && attempt.ended_at.is_some() => {
+                    self.read_schedule(&attempt).await?.as_deref() == Some(own)
+                }
+                _ => false,
+            };
+            if is_related {
+                related.push(attempt);
+            }
+        }
+        Ok(related)
+    }
+
+    async fn read_schedule(&self, attempt: &StoredAttempt) -> Result<Option<String>, StoreError> {
+        #[derive(Deserialize)]
+        struct Summary {
+            schedule: Option<String>,
+        }
+        let content = match self.read_bytes(&attempt.summary()).await {
+            Err(StoreError::Permanent(_)) => None,
+            content => content?,
+        };
+        Ok(content.and_then(|content| limits::parse::<Summary>(&content).ok()?.schedule))
     }
 }
 
@@ -145,9 +193,14 @@ fn add_file(attempts: &mut BTreeMap<Path, StoredAttempt>, root: &Path, file: &Ob
     if parts.len() < 3 {
         return;
     }
+    let name = parts[0].as_ref().to_owned();
     let directory = parts.into_iter().fold(root.clone(), Path::join);
-    let attempt =
-        attempts.entry(directory.clone()).or_insert_with(|| StoredAttempt { directory, ended_at: None, bytes: 0 });
+    let attempt = attempts.entry(directory.clone()).or_insert_with(|| StoredAttempt {
+        name,
+        directory,
+        ended_at: None,
+        bytes: 0,
+    });
     attempt.bytes += file.size;
     if file.location == attempt.directory.clone().join(INDEX_FILE) {
         attempt.ended_at = Some(file.last_modified);
@@ -199,6 +252,7 @@ mod tests {
 
     fn attempt(name: &str, ended: Option<i64>, bytes: u64) -> StoredAttempt {
         StoredAttempt {
+            name: name.into(),
             directory: Path::from(name),
             ended_at: ended.map(|seconds| DateTime::from_timestamp(seconds, 0).unwrap()),
             bytes,
@@ -247,16 +301,45 @@ mod tests {
         assert_eq!(index.files[0].digest.as_deref(), Some(record.text().digest()));
         let retention = ArchiveRetention { max_runs: Some(1), ..ArchiveRetention::default() };
         assert_eq!(
-            objects.delete_expired(&old, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(),
+            objects.delete_expired(&old, None, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(),
             0,
             "the latest run is kept"
         );
         objects.write_file(&new, "summary.json", b"{}".to_vec()).await.unwrap();
         let baseline = [old.name.clone()];
-        assert_eq!(objects.delete_expired(&new, &baseline, &retention, now + TimeDelta::seconds(1)).await.unwrap(), 0);
-        assert_eq!(objects.delete_expired(&new, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(), 1);
+        assert_eq!(
+            objects.delete_expired(&new, None, &baseline, &retention, now + TimeDelta::seconds(1)).await.unwrap(),
+            0
+        );
+        assert_eq!(objects.delete_expired(&new, None, &[], &retention, now + TimeDelta::seconds(1)).await.unwrap(), 1);
         assert!(!objects.has_record(&old, RecordPart::Cycle(12)).await.unwrap());
         assert!(objects.has_record(&new, RecordPart::Summary).await.unwrap());
         assert_eq!(objects.read_file(&old, INDEX_FILE).await.unwrap(), None);
+    }
+
+    #[tokio::test]
+    async fn retention_deletes_only_runs_of_same_schedule_or_name() {
+        let objects = ObjectStoreClient::new(Arc::new(InMemory::new()), Path::from("p"), "memory".into());
+        let run = |name: &str| RunRef { name: name.into(), ..samples::run() };
+        let all = [
+            ("night-202701010200", "night", false),
+            ("night-x7k2p", "night", false),
+            ("night-eu-202701010200", "night-eu", true),
+            ("night-eu-x7k2p", "night-eu", true),
+            ("night-by-hand", "", true),
+            ("other", "", true),
+            ("night-202701020200", "night", true),
+        ];
+        for (name, schedule, _) in all {
+            let summary = serde_json::json!({"schedule": (!schedule.is_empty()).then_some(schedule)});
+            objects.write_file(&run(name), "summary.json", summary.to_string().into()).await.unwrap();
+            objects.write_index(&run(name), Utc::now()).await.unwrap();
+        }
+        let retention = ArchiveRetention { max_runs: Some(1), ..ArchiveRetention::default() };
+        assert_eq!(objects.delete_expired(&run("other"), None, &[], &retention, Utc::now()).await.unwrap(), 0);
+        objects.delete_expired(&run("night-202701020200"), Some("night"), &[], &retention, Utc::now()).await.unwrap();
+        for (name, _, is_kept) in all {
+            assert_eq!(objects.has_record(&run(name), RecordPart::Summary).await.unwrap(), is_kept, "{name}");
+        }
     }
 }

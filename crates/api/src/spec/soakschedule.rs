@@ -301,8 +301,13 @@ impl SoakSchedule {
 
     /// Returns whether only a scheduled run may have that name.
     pub fn is_reserved(&self, run: &str) -> bool {
-        let time = run.strip_prefix(&self.name_any()).and_then(|rest| rest.strip_prefix('-'));
-        time.is_some_and(|time| time.len() == 12 && time.bytes().all(|byte| byte.is_ascii_digit()))
+        Self::name_in(run) == Some(&self.name_any())
+    }
+
+    /// Returns the name of the schedule in the name of a run that it creates at a scheduled time.
+    pub fn name_in(run: &str) -> Option<&str> {
+        let (schedule, time) = run.rsplit_once('-')?;
+        (time.len() == 12 && time.bytes().all(|byte| byte.is_ascii_digit())).then_some(schedule)
     }
 
     /// Returns the manifest of a run. `scheduled_at` is `None` if a user triggers the run.

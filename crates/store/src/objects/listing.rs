@@ -180,7 +180,7 @@ mod tests {
         objects.write_index(&later, at(0)).await.unwrap();
         let retention = ArchiveRetention { max_runs: Some(1), ..ArchiveRetention::default() };
         for deleted in [0, 1] {
-            assert_eq!(objects.delete_expired(&later, &[], &retention, at(0)).await.unwrap(), deleted);
+            assert_eq!(objects.delete_expired(&later, None, &[], &retention, at(0)).await.unwrap(), deleted);
         }
         assert!(objects.list_batch(&directory, None).await.unwrap().files.is_empty());
     }

@@ -111,7 +111,7 @@ async fn store_summary_record(task_ctx: &TaskContext, summary: &SummaryRecord) -
             Some(checks) if uses_last_runs => &checks.baseline.runs[..],
             _ => &[],
         };
-        match objects.delete_expired(run, baseline, retention, clock::now()).await {
+        match objects.delete_expired(run, summary.schedule.as_deref(), baseline, retention, clock::now()).await {
             Ok(0) => {}
             Ok(count) => info!(count, "deleted old runs from the object store"),
             // The next run that finishes tries this again.
