@@ -127,12 +127,13 @@ fn parse_retry_after(value: &str, now: DateTime<Utc>) -> Option<Duration> {
 pub async fn check(ctx: &RunContext, run: &SoakRun) -> Result<(), SendFailure> {
     let Some(spec) = &run.spec.notifications else { return Ok(()) };
     let request = create_request(ctx, run, spec, "application/json", &Value::Null).await?;
-    request.check_host(&ctx.step_settings.networks).map_err(|failure| {
-        SendFailure::new(
+    match request.check_host(&ctx.step_settings.networks).await {
+        Err(failure) if !failure.transient => Err(SendFailure::new(
             &failure.reason,
             format!("spec.notifications: the url in Secret {}: {failure}", spec.secret_name),
-        )
-    })
+        )),
+        _ => Ok(()),
+    }
 }
 
 async fn try_send(
@@ -318,6 +319,12 @@ fn notification_variable(
             text::cut(&finding.message, text::MESSAGE),
             finding.fix
         ));
+    }
+    if !warnings.is_empty() {
+        lines.push(format!("Warnings: {}", warnings.len()));
+    }
+    for Finding { id, message, fix, .. } in warnings.iter().take(MAX_FINDINGS) {
+        lines.push(format!("Warning {id}: {}\nFix: {fix}", text::cut(message, text::MESSAGE)));
     }
     for (title, value) in
         [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command), ("Find the first bad value: ", search)]

@@ -153,6 +153,23 @@ async fn webhook_receives_cloud_event_with_failed_step() {
     assert!(text.contains("\nReproduce: kubectl soak reproduce shop verify/orders --namespace team-a"), "{text}");
 }
 
+#[test]
+fn text_of_successful_run_has_number_of_warnings_and_first_ones() {
+    let warning = |number| Finding {
+        id: format!("slow-start/{number}"),
+        message: "it is slow".into(),
+        fix: "add a probe".into(),
+        ..Finding::default()
+    };
+    let mut run = run(&json!({"secretName": "chat"}));
+    run.status.get_or_insert_default().warnings = (1..=5).map(warning).collect();
+    let finished = notification(NotificationKind::RunFinished);
+    let variable = notification_variable(&run, &finished, &FailedStep::default(), None);
+    let text = variable["text"].as_str().unwrap();
+    assert!(text.contains("\nWarnings: 5\nWarning slow-start/1: it is slow\nFix: add a probe\n"), "{text}");
+    assert_eq!(text.matches("\nWarning ").count(), 3);
+}
+
 #[tokio::test]
 async fn body_template_has_message_and_run() {
     let (url, mut requests) = server(respond("200 OK", "", "ok")).await;
