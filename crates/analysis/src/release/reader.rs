@@ -184,9 +184,19 @@ impl<'de> Visitor<'de> for Place<'_> {
 
 /// Returns whether a key looks like the name of a field, and not like data such as an ID, a date, a host or the address of an email.
 fn is_name(key: &str) -> bool {
-    let name = key.trim_start_matches(['_', '$', '@']);
+    const TOP_LEVEL_DOMAINS: [&str; 12] =
+        ["com", "de", "dev", "edu", "example", "gov", "internal", "io", "local", "net", "org", "uk"];
+    let is_host = key.rsplit_once('.').is_some_and(|(_, end)| TOP_LEVEL_DOMAINS.contains(&end));
+    // OData appends an annotation to the name of its field.
+    let mut words = key.splitn(2, "@odata.").filter(|part| !part.is_empty()).flat_map(|part| part.split(['.', ':']));
     key.len() <= MAX_NAME_BYTES
-        && name.starts_with(char::is_alphabetic)
-        && name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-')
-        && name.chars().filter(|c| c.is_numeric()).count() <= MAX_DIGITS
+        && !key.is_empty()
+        && !is_host
+        && words.all(is_word)
+        && key.chars().filter(|c| c.is_numeric()).count() <= MAX_DIGITS
+}
+
+fn is_word(text: &str) -> bool {
+    let word = text.trim_start_matches(['_', '$', '@']);
+    word.starts_with(char::is_alphabetic) && word.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '-')
 }

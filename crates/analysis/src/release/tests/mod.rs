@@ -147,6 +147,16 @@ fn shape_has_neither_values_nor_keys_with_data() {
 }
 
 #[test]
+fn names_with_dots_are_fields_unlike_hosts_and_addresses() {
+    for name in ["@odata.count", "user.name", "user.id", "items@odata.nextLink", "dc:title", "http.status_code"] {
+        assert_eq!(bodies(&json!({"a": 1, name: 1}), &json!({"a": 1})), [Change::Missing { path: name.into() }]);
+    }
+    for data in ["shop.example.com", "10.0.0.1", "v1.2", "ada.l@example.fr", "db.shop.svc.cluster.local", "db:5432"] {
+        assert_eq!(shape(&json!({data: 1}).to_string()).fields.keys().collect::<Vec<_>>(), ["*"], "{data}");
+    }
+}
+
+#[test]
 fn limits_never_make_field_look_missing() {
     let name = |number: u32| number.to_string().bytes().map(|digit| char::from(digit + 49)).collect::<String>();
     let wide = |count: u32| Value::Object((0..count).map(|number| (name(number), json!(1))).collect());
