@@ -56,7 +56,7 @@ pub(crate) fn select(workload: &Workload, options: &TestOptions) -> Result<Optio
 }
 
 /// Returns the reference of an image without its tag and its digest.
-fn repository(image: &str) -> &str {
+pub(crate) fn repository(image: &str) -> &str {
     let name = image.split('@').next().unwrap_or_default();
     name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(repository, _)| repository)
 }

@@ -4,13 +4,18 @@ use crate::{
     Purpose, TestOptions, Workload,
     faults::{self, Faults},
     options::{self, OptionsExt},
+    policies,
     ports::{self, NoPort},
     quota,
     release::Release,
     timetable::Timetable,
     traffic::{Request, Traffic},
 };
-use soak_api::{spec::load::MAX_CONNECTION_RATE, status::test_plan::LeftOut, text};
+use soak_api::{
+    spec::{load::MAX_CONNECTION_RATE, monitor::MAX_USAGE_MONITORS},
+    status::test_plan::LeftOut,
+    text,
+};
 use soak_plan::schedule::CronSchedule;
 
 /// Default rate for each replica. In the default duration, a pod that keeps 1 KB of each request then has a leak.
@@ -78,6 +83,10 @@ impl<'a> Design<'a> {
             names => faults::select(names)?,
         };
         let mut faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
+        let names_kill = faults.kill.is_some_and(|kill| faults::split(&options.faults).any(|name| name == kill.name));
+        if !names_kill && let Some(obstacle) = workload.eviction_obstacle() {
+            faults.leave_out_kill(obstacle);
+        }
         let mut times = Timetable::new(options.duration, &faults, release.is_some(), is_test).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             format!("--duration: must be at least {minimum}{cause}")
@@ -99,6 +108,16 @@ impl<'a> Design<'a> {
     }
 
     fn check_start(&self) -> Result<(), String> {
+        policies::check_worker_labels(self.workload, self.options)?;
+        if let Some(image) = self.unagreed_image()
+            && (self.faults.replaces_pods() || self.release.is_some())
+        {
+            let alternative =
+                if self.release.is_some() { "" } else { ", or keep the pods with --faults all,-restart,-kill" };
+            return Err(format!(
+                "new pods pull {image} again, so the test would deploy whatever that tag names now, for good; give the image a version or a digest, or agree with --allow-moving-tags{alternative}"
+            ));
+        }
         let shortages = quota::find_shortages(self);
         if self.is_test() && !shortages.is_empty() {
             return Err(format!("{}; raise the quota, or make room in it", shortages.join(", and ")));
@@ -137,12 +156,22 @@ impl<'a> Design<'a> {
 
     /// Returns the most pods that get a fault of clients or of the network.
     pub(crate) fn max_targets(&self) -> u64 {
-        self.workload.max_targets.min(MAX_TARGETS)
+        self.workload.replicas().min(self.workload.max_targets).min(MAX_TARGETS)
     }
 
     /// Returns whether the workload can get new pods.
-    pub(crate) const fn creates_pods(&self) -> bool {
-        self.faults.replaces_pods() || !self.faults.repeated.is_empty() || self.release.is_some()
+    pub(crate) fn creates_pods(&self) -> bool {
+        self.faults.replaces_pods() || self.repairs() || self.release.is_some()
+    }
+
+    /// Returns whether pods that don't recover from a fault are replaced.
+    pub(crate) fn repairs(&self) -> bool {
+        !self.faults.repeated.is_empty() && self.unagreed_image().is_none()
+    }
+
+    /// Returns an image of which new pods could get another build, unless the user has agreed to that.
+    fn unagreed_image(&self) -> Option<&str> {
+        self.workload.moving_image().filter(|_| !self.options.allow_moving_tags)
     }
 
     pub(crate) const fn inspects(&self) -> bool {
@@ -182,14 +211,17 @@ impl<'a> Design<'a> {
                 &format!("ask an administrator to let the test list {forbidden}"),
             );
         }
-        let others = self.workload.other_containers();
-        if let Some(main) = self.workload.container().filter(|_| !others.is_empty()) {
-            let noun = if others.len() == 1 { "container" } else { "containers" };
-            add(
-                format!("leaks and logs of the {noun} {}", others.join(", ")),
-                format!("only {} is inspected", main.name),
-                "to test another one, select it with --container",
-            );
+        let (followed, all) = (self.followed_containers(), self.workload.other_containers());
+        let (followed, unseen): (Vec<&str>, Vec<&str>) = all.iter().partition(|name| followed.contains(name));
+        for (part, others) in [("leaks of sockets, files and threads", followed), ("leaks and logs", unseen)] {
+            if let Some(main) = self.workload.container().filter(|_| !others.is_empty()) {
+                let noun = if others.len() == 1 { "container" } else { "containers" };
+                add(
+                    format!("{part} of the {noun} {}", others.join(", ")),
+                    format!("only {} is inspected in full", main.name),
+                    "to test another one, select it with --container",
+                );
+            }
         }
         if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.workload.can_read_usage) {
             parts.push(faults::without_inspector("leaks", obstacle));
@@ -231,6 +263,17 @@ impl<'a> Design<'a> {
 
     pub(crate) fn has_growth_check(&self) -> bool {
         !self.inspects() && self.workload.can_read_usage && self.workload.replicas() <= MAX_MEASURED_REPLICAS
+    }
+
+    /// Returns the containers of the template, besides the main one, whose memory and log count.
+    pub(crate) fn followed_containers(&self) -> Vec<&str> {
+        let mut names = self.workload.other_containers();
+        names.retain(|name| self.workload.has_in_template(name));
+        names.truncate(MAX_USAGE_MONITORS - 1);
+        // The logs of all pods share one limit.
+        let room = (MAX_LOGGED_REPLICAS / self.workload.replicas()).saturating_sub(1);
+        names.truncate(room.try_into().unwrap_or(0));
+        names
     }
 
     pub(crate) fn has_log_monitor(&self) -> bool {

@@ -183,7 +183,7 @@ pub(crate) fn find(name: &str) -> Result<Vec<&'static Fault>, String> {
 /// Returns the faults that the items of `--faults` select, in the order of the table.
 pub(crate) fn select(items: &[impl AsRef<str>]) -> Result<Vec<&'static Fault>, String> {
     let mut selected = Vec::new();
-    for item in items.iter().map(|item| item.as_ref().trim()) {
+    for item in split(items) {
         let named = find(item.trim_start_matches('-')).map_err(|problem| format!("--faults: {problem}"))?;
         selected.retain(|fault| !named.contains(fault));
         if !item.starts_with('-') {
@@ -194,6 +194,11 @@ pub(crate) fn select(items: &[impl AsRef<str>]) -> Result<Vec<&'static Fault>, S
         return Err("--faults: must select a fault; to leave one out, start with all, as in all,-burst".into());
     }
     Ok(FAULTS.iter().filter(|fault| selected.contains(fault)).collect())
+}
+
+/// Returns the single names. An item of `spec.test.faults` can be a list too, as on the command line.
+pub(crate) fn split(items: &[impl AsRef<str>]) -> impl Iterator<Item = &str> {
+    items.iter().flat_map(|item| item.as_ref().split(',')).map(str::trim)
 }
 
 pub(crate) fn names(faults: &[&Fault]) -> String {
@@ -277,6 +282,14 @@ impl Faults {
     /// Returns the fault that finds the dependencies for the outages. Dead connections would miss those with short connections.
     pub(crate) fn scout(&self) -> Option<&'static Fault> {
         self.network().into_iter().find(|fault| fault.action != Action::Connections(ConnectionFault::Dead))
+    }
+
+    /// Leaves out the fault `kill`, because no drain could delete a pod either.
+    pub(crate) fn leave_out_kill(&mut self, reason: String) {
+        if let Some(fault) = self.kill.take() {
+            let fix = "let the budget allow one pod, or name the fault, as in --faults all,kill".into();
+            self.omitted.push(LeftOut { part: format!("the fault {}", fault.name), reason, fix, is_denied: false });
+        }
     }
 
     pub(crate) fn leave_out_outage(&mut self, reason: &str, fix: &str) {

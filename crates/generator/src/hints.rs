@@ -16,7 +16,7 @@ use soak_api::{
     Duration,
     gitops::Tool,
     records::digest,
-    spec::test::WorkloadRef,
+    spec::test::{WorkloadKind, WorkloadRef},
     status::test_plan::{LeftOut, LongerTest, TestPlan},
     text,
 };
@@ -96,6 +96,8 @@ impl Design<'_> {
             actions: self.actions(),
             notes: self.notes().iter().take(MAX_NOTES).map(cut).collect(),
             suspects: weaknesses::suspects(self),
+            // A drain leaves the pods of a DaemonSet alone.
+            blocked_drain: workload.eviction_obstacle().filter(|_| workload.kind != WorkloadKind::DaemonSet),
             left_out: self
                 .left_out()
                 .into_iter()
@@ -243,11 +245,9 @@ impl Design<'_> {
                     .into(),
             );
         }
-        for image in self.workload.moving_images().into_iter().filter(|_| self.creates_pods()) {
-            let is_old = self.release.as_ref().is_some_and(|release| release.old_image == image);
-            let effect = if is_old { ", and the run ends without a verdict" } else { "" };
+        for image in self.workload.pulled_images().into_iter().filter(|_| self.creates_pods()) {
             lines.push(format!(
-                "Warning: new pods pull {image} again. If that tag has moved, the first restart deploys what it names now{effect}."
+                "Warning: new pods pull {image} again. If that tag has moved, the first restart deploys what it names now, and the run ends without a verdict."
             ));
         }
         lines
@@ -271,13 +271,15 @@ impl Design<'_> {
             actions.push("leaves two connections to each pod idle for a minute".into());
         }
         if !faults.repeated.is_empty() {
-            actions
-                .push(format!("injects the faults {}", faults::names(&[faults.clients(), faults.network()].concat())));
+            let names = faults::names(&[faults.clients(), faults.network()].concat());
+            actions.push(format!("injects the faults {names} into {}", words::counted(self.max_targets(), "pod")));
             if faults.outage.is_some() {
                 let Outages { count, seconds } = self.times.outages;
                 actions
                     .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s"));
             }
+        }
+        if self.repairs() {
             actions.push("replaces pods that don't recover from a fault, one at a time".into());
         }
         if self.release.is_some() {

@@ -3,6 +3,7 @@
 //! Facts about a [`Workload`] and the options go in, and a [`Soak`] with a typed spec and a plan comes out. `design` makes all decisions,
 //! `spec` turns them into a spec, and `hints` into words. This crate does no I/O and reads no clock.
 
+mod budgets;
 mod container;
 mod dependencies;
 mod design;
@@ -17,6 +18,7 @@ mod ports;
 mod quota;
 mod release;
 mod requests;
+mod slips;
 mod spec;
 #[cfg(test)]
 mod tests;

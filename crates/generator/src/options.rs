@@ -5,6 +5,7 @@ use regex::RegexBuilder;
 use crate::{
     Refusal, TestOptions, Workload, faults,
     requests::{Varying, find_placeholders},
+    slips,
 };
 use soak_api::spec::{
     criteria::MAX_ACCEPTED_CHANGES,
@@ -52,7 +53,7 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
     if !options.faults.is_empty() {
         faults::select(&options.faults).map_err(Refusal)?;
     }
-    Ok(())
+    slips::check(options).map_err(Refusal)
 }
 
 /// Checks a test without its workload. The parser of the command line has the same rules for its options.
@@ -109,6 +110,8 @@ pub(crate) trait OptionsExt {
     fn has_paths(&self, workload: &Workload) -> bool;
     /// Returns the values that the user has given a parameter.
     fn values_of(&self, name: &str) -> Option<Varying>;
+    /// Returns the same for a placeholder in a path, where `n` and `uuid` vary by default.
+    fn values_of_placeholder(&self, name: &str) -> Option<Varying>;
     /// Returns whether a path has a placeholder with a name.
     fn is_in_path(&self, name: &str) -> bool;
     fn methods(&self) -> &[Method];
@@ -133,6 +136,14 @@ impl OptionsExt for TestOptions {
         }
     }
 
+    fn values_of_placeholder(&self, name: &str) -> Option<Varying> {
+        self.values_of(name).or(match name {
+            "n" => Some(Varying::Counter),
+            "uuid" => Some(Varying::Uuid),
+            _ => None,
+        })
+    }
+
     fn is_in_path(&self, name: &str) -> bool {
         self.paths.iter().flat_map(|path| find_placeholders(path)).any(|(_, own)| own == name)
     }
@@ -152,7 +163,7 @@ impl OptionsExt for TestOptions {
 }
 
 /// Returns both ends of a range such as `1..100`, which includes them.
-fn parse_range(text: &str) -> Option<(i64, i64)> {
+pub(crate) fn parse_range(text: &str) -> Option<(i64, i64)> {
     let (min, max) = text.split_once("..")?;
     Some((min.parse().ok()?, max.parse().ok()?)).filter(|(min, max)| min <= max)
 }

@@ -2,12 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::{api::networking::v1::NetworkPolicy, apimachinery::pkg::api::resource::Quantity};
-use kube::ResourceExt;
+use k8s_openapi::{
+    api::networking::v1::NetworkPolicy,
+    apimachinery::pkg::{api::resource::Quantity, apis::meta::v1::LabelSelector},
+};
+use kube::{ResourceExt, core::SelectorExt};
 use serde_json::{Value, json};
 
 use crate::{TestOptions, Workload};
-use soak_api::{names::label, spec::load::default_resources, text};
+use soak_api::{
+    names::label,
+    spec::{load::default_resources, selector},
+    text,
+};
 use soak_expr::parse_quantity;
 
 /// Returns the requests and limits of a worker: the defaults, moved into the bounds of the `LimitRange`s.
@@ -43,6 +50,32 @@ pub(crate) fn worker_template(workload: &Workload, options: &TestOptions) -> Opt
         template["spec"]["tolerations"] = json!(tolerations);
     }
     Some(template).filter(|template| !template.is_null())
+}
+
+/// Refuses labels with which the workers would get the requests of a Service, or count as pods of a workload.
+pub(crate) fn check_worker_labels(workload: &Workload, options: &TestOptions) -> Result<(), String> {
+    let labels: BTreeMap<String, String> =
+        options.worker_labels.iter().map(|it| (it.name.clone(), it.value.clone())).collect();
+    let services = workload.services.iter().filter_map(|service| {
+        let match_labels = service.spec.as_ref()?.selector.clone();
+        Some((format!("Service {}", service.name_any()), LabelSelector { match_labels, match_expressions: None }))
+    });
+    let controllers = [(workload.owner(), workload.pods.selector.clone())]
+        .into_iter()
+        .chain(workload.controllers.iter().cloned())
+        .map(|(owner, selector)| (format!("{} {}", owner.kind, owner.name), selector));
+    let budgets = workload.budgets.iter().filter_map(|budget| {
+        Some((format!("PodDisruptionBudget {}", budget.name_any()), budget.spec.as_ref()?.selector.clone()?))
+    });
+    for (name, selector) in services.chain(controllers).chain(budgets) {
+        let Ok(selector) = selector::parse(&selector) else { continue };
+        if selector.matches(&labels) && !selector.matches(&BTreeMap::new()) {
+            return Err(format!(
+                "--worker-label: the {name} would take the pods of the load for its own, because it selects {selector}; give one of these labels another value"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Returns advice for a load that can't connect, if a `NetworkPolicy` limits who reaches the pods.

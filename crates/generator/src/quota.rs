@@ -96,7 +96,7 @@ fn count_needed(design: &Design<'_>, room: Room) -> (f64, String) {
     let Design { workload, faults, release, .. } = design;
     let times = |count: u64, pod: &PodSpec| f64::from(u32::try_from(count).unwrap_or(u32::MAX)) * room.of(pod);
     let workers = times(design.workers().into(), &worker(design, workload.script.is_some()));
-    let targets = if faults.clients().is_empty() { 0 } else { workload.replicas().min(design.max_targets()) };
+    let targets = if faults.clients().is_empty() { 0 } else { design.max_targets() };
     let clients = times(targets, &worker(design, false));
     let has_rollout = (faults.restart.is_some() || release.is_some()) && workload.needs_extra_pod();
     let extra_pod = workload.running_pod().filter(|_| has_rollout).map_or(0.0, |pod| room.of(pod));

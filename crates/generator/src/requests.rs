@@ -61,7 +61,7 @@ pub(crate) struct Requests {
     pub(crate) all: Vec<HttpRequest>,
     pub(crate) variables: Vec<(String, Varying)>,
     reserved: Vec<String>,
-    /// Names of the placeholders in paths that have no value.
+    /// Names of the placeholders in queries that have no value.
     pub(crate) unfilled: BTreeSet<String>,
 }
 
@@ -90,15 +90,13 @@ impl Requests {
     pub(crate) fn add_path(&mut self, name: &str, path: &str, options: &TestOptions) -> Result<(), String> {
         let mut request = HttpRequest { name: name.to_owned(), path: encode_path(path), ..HttpRequest::default() };
         for (placeholder, name) in find_placeholders(path) {
-            let varying = match (options.values_of(name), name) {
-                (Some(Varying::Choice(values)), _) if values.len() == 1 => {
+            let varying = match options.values_of_placeholder(name) {
+                Some(Varying::Choice(values)) if values.len() == 1 => {
                     request.path = request.path.replace(placeholder, &escape(&values[0]).to_string());
                     continue;
                 }
-                (Some(varying), _) => varying,
-                (None, "n") => Varying::Counter,
-                (None, "uuid") => Varying::Uuid,
-                (None, _) => {
+                Some(varying) => varying,
+                None => {
                     self.unfilled.insert(name.to_owned());
                     continue;
                 }

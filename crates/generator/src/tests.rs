@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "examples and snapshots are files")]
 
+mod harm;
 mod namespaces;
 mod ordinary_setups;
 mod outages;

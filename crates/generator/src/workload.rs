@@ -17,7 +17,7 @@ use k8s_openapi::{
 use kube::core::SelectorExt;
 
 use crate::{
-    Refusal, Routes, TestOptions, WorkloadKind, container, dependencies, openapi::Document, ports, quota,
+    Refusal, Routes, TestOptions, WorkloadKind, budgets, container, dependencies, openapi::Document, ports, quota,
     requests::encode_path,
 };
 use soak_api::{
@@ -150,6 +150,8 @@ pub struct Workload {
     pub pods: Pods,
     pub services: Vec<Service>,
     pub budgets: Vec<PodDisruptionBudget>,
+    /// Selectors of the workloads in the namespace, by their kinds and names. They are read only for `--worker-label`.
+    pub controllers: Vec<(Owner, LabelSelector)>,
     pub quotas: Vec<ResourceQuota>,
     pub limit_ranges: Vec<LimitRange>,
     pub network_policies: Vec<NetworkPolicy>,
@@ -186,6 +188,7 @@ impl Workload {
             pods,
             services: Vec::new(),
             budgets: Vec::new(),
+            controllers: Vec::new(),
             quotas: Vec::new(),
             limit_ranges: Vec::new(),
             network_policies: Vec::new(),
@@ -269,12 +272,27 @@ impl Workload {
         pod.containers.iter().chain(sidecars).map(|it| it.name.as_str()).filter(|name| *name != main.name).collect()
     }
 
+    /// Returns whether a container is part of the template, unlike one that a webhook adds.
+    pub(crate) fn has_in_template(&self, name: &str) -> bool {
+        self.template_containers().any(|container| container.name == name)
+    }
+
+    fn template_containers(&self) -> impl Iterator<Item = &Container> {
+        self.containers().iter().chain(self.pod().into_iter().flat_map(|it| it.init_containers.iter().flatten()))
+    }
+
     /// Returns the images that a new pod pulls again by a tag, which can name another build by then.
-    pub(crate) fn moving_images(&self) -> BTreeSet<&str> {
-        let all =
-            self.containers().iter().chain(self.pod().into_iter().flat_map(|it| it.init_containers.iter().flatten()));
-        let pulled = all.filter(|container| container.image_pull_policy.as_deref() == Some("Always"));
+    pub(crate) fn pulled_images(&self) -> BTreeSet<&str> {
+        let pulled =
+            self.template_containers().filter(|container| container.image_pull_policy.as_deref() == Some("Always"));
         pulled.filter_map(|container| container.image.as_deref()).filter(|image| !image.contains('@')).collect()
+    }
+
+    /// Returns one of these images whose tag names no version, such as `latest` or `main`.
+    pub(crate) fn moving_image(&self) -> Option<&str> {
+        let has_version =
+            |image: &str| image[container::repository(image).len()..].contains(|it: char| it.is_ascii_digit());
+        self.pulled_images().into_iter().find(|image| !has_version(image))
     }
 
     /// Returns whether a rollout can't stop a pod before it has started another one.
@@ -337,7 +355,7 @@ impl Workload {
             Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => *pods > 0,
             // A Deployment rounds a percentage down, and the others round it up.
             Strategy::Rolling { max_unavailable: Some(share) } => {
-                self.kind != WorkloadKind::Deployment && self.count(share) > Some(0)
+                self.kind != WorkloadKind::Deployment && budgets::count(share, self.replicas()) > Some(0)
             }
             _ => self.kind != WorkloadKind::Deployment,
         };
@@ -348,31 +366,5 @@ impl Workload {
     pub(crate) fn is_selected_by(&self, selector: &LabelSelector) -> bool {
         let labels = self.pods.template.metadata.as_ref().and_then(|metadata| metadata.labels.clone());
         selector::parse(selector).is_ok_and(|selector| selector.matches(&labels.unwrap_or_default()))
-    }
-
-    /// Returns the name of the disruption budget of the pods, and how many of them it allows to be down.
-    pub(crate) fn budget(&self) -> Option<(&str, u64)> {
-        let mut budgets = self.budgets.iter().filter_map(|it| it.metadata.name.as_deref().zip(it.spec.as_ref()));
-        let (name, budget) =
-            budgets.find(|(_, spec)| spec.selector.as_ref().is_some_and(|it| self.is_selected_by(it)))?;
-        let by_maximum = budget.max_unavailable.as_ref().and_then(|maximum| self.count(maximum));
-        let minimum = budget.min_available.as_ref().and_then(|minimum| self.count(minimum));
-        Some((name, by_maximum.unwrap_or(self.replicas().saturating_sub(minimum.unwrap_or(0)))))
-    }
-
-    /// Returns how many pods the soak deletes at the same time: as many as the budget allows, and at least one.
-    pub(crate) fn killed_pods(&self) -> u64 {
-        self.budget().map_or(1, |(_, allowed)| allowed.min(self.replicas()).min(self.max_targets).max(1))
-    }
-
-    /// Returns the number of pods for a number or a percentage, rounded up.
-    fn count(&self, value: &IntOrString) -> Option<u64> {
-        match value {
-            IntOrString::Int(pods) => (*pods).try_into().ok(),
-            IntOrString::String(share) => {
-                let percent: u64 = share.strip_suffix('%')?.parse().ok()?;
-                Some(percent.saturating_mul(self.replicas()).div_ceil(100))
-            }
-        }
     }
 }

@@ -14,13 +14,15 @@ use k8s_openapi::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
         core::v1::{ConfigMap, Pod},
     },
+    apimachinery::pkg::apis::meta::v1::LabelSelector,
 };
-use kube::{Api, Client, Resource, api::ListParams};
+use kube::{Api, Client, Resource, ResourceExt, api::ListParams};
 use serde::de::DeserializeOwned;
 
 use soak_api::{
     mesh,
     spec::{
+        owner::Owner,
         selector,
         test::{TestOptions, WorkloadKind, WorkloadRef, is_name},
     },
@@ -86,6 +88,11 @@ impl Survey<'_> {
         workload.quotas = self.list_if_allowed(ListParams::default()).await?;
         workload.limit_ranges = self.list_if_allowed(ListParams::default()).await?;
         workload.network_policies = self.list_if_allowed(ListParams::default()).await?;
+        if !options.worker_labels.is_empty() {
+            workload.controllers.extend(self.read_selectors::<Deployment>().await?);
+            workload.controllers.extend(self.read_selectors::<StatefulSet>().await?);
+            workload.controllers.extend(self.read_selectors::<DaemonSet>().await?);
+        }
         workload.routes = routes::read(&self.client, self.namespace).await?;
         workload.neighbors = self.find_neighbors(&workload).await?;
         if self.reader == Reader::User {
@@ -151,6 +158,12 @@ impl Survey<'_> {
 
     async fn read_pods<K: Listed + Into<Pods>>(&self, name: &str) -> Result<Option<Pods>, ApiFailure> {
         Ok(self.api::<K>().get_opt(name).await?.map(Into::into))
+    }
+
+    async fn read_selectors<K: Listed + Into<Pods>>(&self) -> Result<Vec<(Owner, LabelSelector)>, ApiFailure> {
+        let all: Vec<K> = self.list_if_allowed(ListParams::default()).await?;
+        let owner = |object: &K| Owner { kind: K::kind(&()).into(), name: object.name_any() };
+        Ok(all.into_iter().map(|object| (owner(&object), object.into().selector)).collect())
     }
 
     async fn list<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {

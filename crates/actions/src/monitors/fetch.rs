@@ -213,7 +213,7 @@ impl Fetcher {
         selected.retain(|pod| filter.matches(&pod.metadata));
         let since = self.recent.advance(clock::now());
         if let Some(source) = &self.image_source {
-            self.images = selected.iter().take(MAX_SUBJECTS).filter_map(|pod| pods::image(pod, source)).collect();
+            self.images = selected.iter().take(MAX_SUBJECTS).flat_map(|pod| pods::images(pod, source)).collect();
             self.images.sort_by(|one, other| one.pod.cmp(&other.pod));
         }
         // The engine needs the reason of a restart together with its alert.
@@ -289,7 +289,7 @@ impl Fetcher {
             Some(logs) => logs,
             none => none.insert(LogWatch::new(&self.name, it, &self.ctx, self.observed_until)?),
         };
-        logs.follow(&api, &pods, it.container.as_deref(), self.request_timeout).await?;
+        logs.follow(&api, &pods, it, self.request_timeout).await?;
         Ok(Some(with_cluster(&cluster_name, logs.subjects(&pods)?)))
     }
 

@@ -137,7 +137,7 @@ impl LogWatch {
         &mut self,
         api: &Api<Pod>,
         pods: &[Arc<DynamicObject>],
-        only: Option<&str>,
+        monitor: &PodLogsMonitor,
         max_wait: Duration,
     ) -> Result<(), String> {
         let mut wanted = BTreeMap::new();
@@ -145,7 +145,7 @@ impl LogWatch {
             let started = pods::containers(pod)
                 .into_iter()
                 .filter_map(|status| Some((status["name"].as_str()?, progress(status)?)));
-            for (container, progress) in started.filter(|(name, _)| only.is_none_or(|only| only == *name)) {
+            for (container, progress) in started.filter(|(name, _)| monitor.reads(name)) {
                 wanted.insert((uid(&**pod).to_owned(), container.to_owned()), (pod.name_any(), progress));
             }
         }

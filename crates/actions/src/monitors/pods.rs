@@ -16,6 +16,9 @@ const RECENT_PERIOD: TimeDelta = TimeDelta::seconds(60);
 /// Running time of a container after which the kubelet resets its backoff.
 const BACKOFF_RESET: TimeDelta = TimeDelta::minutes(10);
 
+/// Maximum number of containers of a pod whose images are reported.
+const MAX_IMAGES: usize = 8;
+
 /// Period whose restarts a monitor reports. The period includes a preceding gap between evaluations.
 pub(super) struct RecentPeriod {
     start: DateTime<Utc>,
@@ -59,16 +62,22 @@ pub(crate) fn containers(pod: &DynamicObject) -> Vec<&Value> {
         .collect()
 }
 
-/// Returns the image of a pod, or `None` if it lacks the container.
-pub(super) fn image(object: &DynamicObject, source: &ImageSource) -> Option<PodImage> {
+/// Returns the images of the containers of a pod.
+pub(super) fn images(object: &DynamicObject, source: &ImageSource) -> Vec<PodImage> {
     let pod = ephemeral::parse(object);
-    let target = Target::find(&pod, source.container.as_deref())?;
-    Some(PodImage {
-        pod: pod.metadata.name.clone()?,
+    let selected = Target::find(&pod, source.container.as_deref()).map(|target| &target.spec.name);
+    let all = pod.spec.iter().flat_map(|spec| spec.containers.iter().chain(spec.init_containers.iter().flatten()));
+    let describe = |target: Target<'_>| PodImage {
+        pod: pod.metadata.name.clone().unwrap_or_default(),
         image: text::cut(target.image(), text::MESSAGE),
         digest: target.digest().map(|digest| text::cut(digest, text::MESSAGE)),
         is_serving: super::usage::is_running(object) && pod.metadata.deletion_timestamp.is_none(),
-    })
+        is_selected: Some(&target.spec.name) == selected,
+    };
+    let mut images: Vec<PodImage> = all.filter_map(|it| Target::find(&pod, Some(&it.name))).map(describe).collect();
+    images.sort_by_key(|image| !image.is_selected);
+    images.truncate(MAX_IMAGES);
+    images
 }
 
 /// Returns how often the containers have restarted.

@@ -111,6 +111,10 @@ pub struct MonitorStatus {
     /// Whether an evaluation has found a subject, such as a pod. Unset before the first one with a result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_subjects: Option<bool>,
+    /// Builds that the pods of a `podHealth` monitor ran before the first cycle.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(skip)]
+    pub builds: super::Images,
     /// Time of the last sample in `series`.
     pub series_end: Option<DateTime<Utc>>,
     /// Time at which the latest recorded section finished.

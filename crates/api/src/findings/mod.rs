@@ -74,6 +74,8 @@ pub enum FindingKind {
     GrowingFiles,
     /// Warning: the heap grows steadily at one site, but too slowly for the run to decide.
     SlowLeak,
+    /// Warning: the disruption budgets let no drain evict a pod.
+    BlockedDrain,
     /// A line of a log has matched a pattern.
     LogMatch,
     /// Too many requests have failed.

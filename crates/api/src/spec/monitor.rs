@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     Duration,
+    checkpoint::Resource,
     spec::connection::{Auth, Connection, RequestHeader, Tls},
 };
 
@@ -150,6 +151,9 @@ pub struct PodHealthMonitor {
     /// unless a fault has caused them. Not for your own `alerts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy: Option<AlertPolicy>,
+    /// Whether the run ends without a verdict if the tag of an image has moved, so that a container runs another build than at the start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub same_builds: bool,
 }
 
 /// Monitor for the CPU, memory and disk usage and the restarts of pods.
@@ -194,6 +198,9 @@ pub struct PodLeaksMonitor {
     /// then names the function that needs more. Has the same requirements as forced collections.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub profile_cpu: bool,
+    /// Whether to check only `memory` and `heap`, as for a proxy that keeps many connections. Then a busy container is no spin either.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_memory: bool,
     /// Image whose containers are checked, such as that of a new release. Others are only measured. Defaults to all images.
     #[schemars(length(min = 1, max = 1024))]
     pub image: Option<String>,
@@ -213,6 +220,14 @@ pub struct PodLeaksMonitor {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 160)))]
     pub ignore: Vec<String>,
+}
+
+impl PodLeaksMonitor {
+    /// Returns whether a resource is checked for leaks.
+    pub fn checks(&self, resource: &Resource) -> bool {
+        (!self.only_memory || matches!(resource, Resource::Memory | Resource::Heap))
+            && !self.ignore.contains(&resource.to_string())
+    }
 }
 
 /// Search for the resources that faults leave behind.
@@ -281,6 +296,10 @@ pub struct PodLogsMonitor {
     /// Name of the container whose log is read. Defaults to all containers.
     #[schemars(length(max = 1024))]
     pub container: Option<String>,
+    /// Names of more containers whose logs are read together with that of `container`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(max = 63)))]
+    pub other_containers: Vec<String>,
     /// Regular expressions, such as `panic` or `(?i)data race`. A line matches if it contains a match of one of them.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 256)))]
     pub patterns: Vec<String>,
@@ -293,6 +312,14 @@ pub struct PodLogsMonitor {
     /// Effect of the default alert: `Record`, `FailCycle`, `FailRun` or `Abort`. If unset, a match fails the cycle, unless a fault has
     /// caused it. Not for your own `alerts`.
     pub policy: Option<AlertPolicy>,
+}
+
+impl PodLogsMonitor {
+    /// Returns whether the log of a container is read.
+    pub fn reads(&self, container: &str) -> bool {
+        self.container.as_ref().is_none_or(|it| it == container)
+            || self.other_containers.iter().any(|it| it == container)
+    }
 }
 
 /// Monitor for the result of a Prometheus query.

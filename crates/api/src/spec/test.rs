@@ -94,7 +94,7 @@ pub struct TestOptions {
     /// leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.
     #[arg(long, value_name = "LIST", value_delimiter = ',', allow_hyphen_values = true)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 32), inner(length(max = 40)))]
+    #[schemars(length(max = 32), inner(length(max = 160)))]
     pub faults: Vec<String>,
     /// Image of a release. The test rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
     #[arg(long, value_name = "IMAGE")]
@@ -193,6 +193,10 @@ pub struct TestOptions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub worker_labels: Vec<NamedValue>,
+    /// Whether the test may replace pods that pull a tag without a digit, such as latest. They then keep what the tag names at that time.
+    #[arg(long, help = "Replace pods although they pull a tag such as latest, which deploys what the tag names now")]
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub allow_moving_tags: bool,
     /// Whether the test ends at its first finding.
     #[arg(long, help = "End the test at its first finding")]
     #[serde(default, skip_serializing_if = "is_false")]

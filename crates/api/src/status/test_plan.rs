@@ -21,7 +21,7 @@ pub struct TestPlan {
     pub workload_ref: WorkloadRef,
     /// Number of its pods.
     pub replicas: Option<u32>,
-    /// Container that is inspected, and whose log is read.
+    /// Container that is inspected in full.
     pub container: Option<String>,
     /// Image of that container.
     pub image: Option<String>,
@@ -55,6 +55,8 @@ pub struct TestPlan {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Vec<String>>")]
     pub suspects: BTreeMap<String, Vec<Suspect>>,
+    /// Reason why no drain can evict a pod of the workload.
+    pub blocked_drain: Option<String>,
     /// Parts of the test that are left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,

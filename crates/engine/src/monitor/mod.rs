@@ -6,6 +6,7 @@
 //!
 //! This folder may use the time, and can end the run.
 
+pub(crate) mod builds;
 mod freshness;
 mod gaps;
 pub(crate) mod lifecycle;
@@ -159,13 +160,18 @@ fn note_obstacle(
 }
 
 /// Returns the time since which a monitor counts as failing, given that of its error.
-fn find_start_of_failure(monitor: &MonitorPlan, since: DateTime<Utc>, roles: &BTreeMap<String, String>, context: &Context<'_>) -> DateTime<Utc> {
-        // A monitor fails only after the operator has noticed that its cluster hangs.
-        let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
-        let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(since, |outage| outage.start);
-        let since = outage_at.trunc_subsecs(3).clamp(since - outages::MAX_DETECTION_TIME, since);
-        // The monitor needs time to recover from an outage of the operator's API server.
-        context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)))
+fn find_start_of_failure(
+    monitor: &MonitorPlan,
+    since: DateTime<Utc>,
+    roles: &BTreeMap<String, String>,
+    context: &Context<'_>,
+) -> DateTime<Utc> {
+    // A monitor fails only after the operator has noticed that its cluster hangs.
+    let cluster = resolve_cluster(monitor, roles).and_then(|name| context.observations.unreachable_cluster(&name));
+    let outage_at = cluster.and_then(|cluster| cluster.outages.latest()).map_or(since, |outage| outage.start);
+    let since = outage_at.trunc_subsecs(3).clamp(since - outages::MAX_DETECTION_TIME, since);
+    // The monitor needs time to recover from an outage of the operator's API server.
+    context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)))
 }
 
 fn update_alerts(
@@ -207,7 +213,8 @@ fn update_alerts(
             continue;
         }
         if let Some(it) = &condition {
-            alert.policy = alert.policy.max(policy::find(monitor, &monitor.rules[index], alert.since, it.until, status));
+            alert.policy =
+                alert.policy.max(policy::find(monitor, &monitor.rules[index], alert.since, it.until, status));
         }
         // The condition may have ended long before the operator could write the status. `ended_conditions` omits a later condition
         // that was shorter than `for`.

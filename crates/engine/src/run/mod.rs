@@ -251,6 +251,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
         counted.iter_mut().for_each(loads::Counted::clear);
     }
     checks::add_recent(plan, &counted, status, context);
+    monitor::builds::advance(plan, status, context);
     checks::release::versions::advance(plan, status, context);
     if leaks::residues::advance(plan, status, context) {
         // The cycle of an adaptive fault can be the only one, so its end would be late.

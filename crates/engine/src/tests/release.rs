@@ -88,6 +88,7 @@ fn run(release: Value, edit: Edit, pods: Pods) -> RunState {
                 image: image.into(),
                 digest: digest.split(' ').cycle().nth(index).map(str::to_owned),
                 is_serving: true,
+                is_selected: true,
             };
             observation.images = (0..pods.counts[period]).map(pod).collect();
         }

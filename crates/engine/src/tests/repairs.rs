@@ -96,7 +96,14 @@ impl Shop {
             (0..RATE).for_each(|_| tally.record(std::time::Duration::from_millis(milliseconds), failure.as_deref()));
             tick.requests.insert("home".into(), tally);
         };
-        Self { case, world, readings: Readings::default(), steps: Vec::new(), had_early_finding: false, upgrade_during: None }
+        Self {
+            case,
+            world,
+            readings: Readings::default(),
+            steps: Vec::new(),
+            had_early_finding: false,
+            upgrade_during: None,
+        }
     }
 
     /// Adds a sample in which the pod has never waited for a CPU.

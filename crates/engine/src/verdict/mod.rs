@@ -139,7 +139,10 @@ fn evaluate_criteria(plan: &Plan, status: &RunState) -> (Reason, String) {
     let unproven = u64::from(status.cycles_without_proof);
     if reason == Reason::CriteriaMet && unproven > trials(status) {
         let worked = unproven + trials(status);
-        return (Reason::Inconclusive, format!("{unproven} of the {worked} cycles that ran steps were inconclusive; {message}"));
+        return (
+            Reason::Inconclusive,
+            format!("{unproven} of the {worked} cycles that ran steps were inconclusive; {message}"),
+        );
     }
     (reason, message)
 }

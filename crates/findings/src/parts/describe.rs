@@ -67,7 +67,9 @@ impl<'a> Table<'a> {
     }
 
     fn check(&self, is_wanted: impl Fn(&Evidence) -> bool) -> Option<&'a CheckResult> {
-        self.run.summary.checks.iter().find(|check| is_wanted(&check.evidence))
+        // Each container has its own check for leaks.
+        let mut wanted = self.run.summary.checks.iter().filter(|check| is_wanted(&check.evidence));
+        wanted.clone().find(|check| check.status.outcome != Outcome::Succeeded).or_else(|| wanted.next())
     }
 
     fn lost_requests(&self, name: &str) -> u64 {
@@ -146,6 +148,7 @@ impl<'a> Table<'a> {
             FindingKind::IgnoredSigterm => "a pod didn't stop in time",
             FindingKind::ShortKeepAlive => "closes idle connections early",
             FindingKind::OversizedHeap => "the heap limit is too high",
+            FindingKind::BlockedDrain => "the disruption budget blocks each drain",
             FindingKind::GrowingFiles => "files pile up",
             FindingKind::LogMatch => "a pod logged an error",
             FindingKind::ChangedResponse => "the new version responds differently",

@@ -128,6 +128,7 @@ pub(crate) fn origin(finding: &Finding) -> Option<&str> {
     match (finding.kind, &finding.source, finding.during.as_deref()) {
         (FindingKind::Leak | FindingKind::SlowLeak, ..) => Some(LEAKS),
         (FindingKind::Spin, ..) => Some(IDLE),
+        (FindingKind::BlockedDrain, ..) => Some(KILL),
         (FindingKind::SlowStart | FindingKind::IgnoredSigterm, ..) => Some(RESTART),
         (FindingKind::ChangedResponse | FindingKind::Regression, ..) => Some(COMPARISON),
         (_, Cause::Step { phase, step }, _) => Some(name_of_step(phase, step)),

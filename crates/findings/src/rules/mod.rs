@@ -3,6 +3,7 @@
 //!
 //! This folder may use the incidents of a run, and the advice.
 
+mod blocked_drain;
 pub(crate) mod growing_files;
 mod growing_queue;
 mod hung_requests;
@@ -60,7 +61,7 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 9] = [
+static RULES: [Rule; 10] = [
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
@@ -70,6 +71,7 @@ static RULES: [Rule; 9] = [
     Rule { kind: FindingKind::OversizedHeap, level: Level::Warning, check: Check::Pods(oversized_heap::check) },
     Rule { kind: FindingKind::GrowingFiles, level: Level::Warning, check: Check::Pods(growing_files::check) },
     Rule { kind: FindingKind::SlowLeak, level: Level::Warning, check: Check::Run(slow_leak::check) },
+    Rule { kind: FindingKind::BlockedDrain, level: Level::Warning, check: Check::Run(blocked_drain::check) },
 ];
 
 /// Returns whether an ID, or its part before the slash, is one that a rule gives.

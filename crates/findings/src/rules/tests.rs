@@ -136,3 +136,11 @@ fn table_has_each_tested_dependency_and_gap_names_others() {
     assert!(gaps.len() == 1 && gaps[0].message.contains("without port 443 (because"), "{gaps:?}");
     assert!(dependencies::rows(&run(&[outage(false, json!({"requests": "Succeed"}))], &[]), &[]).is_empty());
 }
+
+#[test]
+fn budget_that_blocks_each_drain_is_warning() {
+    let mut summary = run(&[], &[]);
+    let blocked_drain = Some("the disruption budget shop allows no pod to be down".into());
+    summary.test = Some(soak_api::status::test_plan::TestPlan { blocked_drain, ..Default::default() }.into());
+    assert_eq!(ids(&summary).1, "blocked-drain/budget");
+}

@@ -109,7 +109,7 @@ impl Document {
 
     /// Returns a value, or the target of its reference.
     pub(super) fn resolve<'a>(&'a self, value: &'a Value) -> Result<&'a Value, String> {
-        _ = self.remaining_reads.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |reads| reads.checked_sub(1));
+        _ = self.remaining_reads.try_update(Ordering::Relaxed, Ordering::Relaxed, |reads| reads.checked_sub(1));
         self.check_reads()?;
         let last = self.chain(value).take(MAX_CHAIN).last().unwrap_or(value);
         match reference(last) {

@@ -80,7 +80,7 @@ impl Builder<'_> {
         );
         let when = format!("{} && steps.{}.state == 'Succeeded'", last?, burst.name);
         let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst) };
-        Some(Phase { on_not_recovered: Some(self.repair().into()), ..phase(FILL_POOLS, Some(&when), vec![step]) })
+        Some(Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, Some(&when), vec![step]) })
     }
 
     fn fault_phase(&mut self, name: &str, faults: &[&Fault]) -> Option<Phase> {
@@ -90,23 +90,21 @@ impl Builder<'_> {
         let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault)).collect();
         (!steps.is_empty()).then(|| Phase {
             fault_policy: Some(FaultPolicy::Adaptive),
-            on_not_recovered: Some(self.repair().into()),
+            on_not_recovered: self.repair(),
             ..phase(name, None, steps)
         })
     }
 
-    pub(super) fn repair(&self) -> Repair {
-        Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) }
+    pub(super) fn repair(&self) -> Option<Box<Repair>> {
+        let repair = Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) };
+        self.design.repairs().then(|| repair.into())
     }
 
     /// Returns the template of an injection with its target and its recovery, but without a fault.
     pub(super) fn fault_template(&self) -> Value {
-        let (workload, most) = (self.design.workload, self.design.max_targets());
-        let target = if workload.replicas() <= most {
-            TargetSelector { percent: Some(100), ..self.pods() }
-        } else {
-            TargetSelector { count: most.try_into().ok(), order: Some(TargetOrder::Oldest), ..self.pods() }
-        };
+        // A percentage would also include the pods that an autoscaler adds later.
+        let count = self.design.max_targets().try_into().ok();
+        let target = TargetSelector { count, order: Some(TargetOrder::Oldest), ..self.pods() };
         let timeout = self.design.options.recovery_timeout;
         let recovery = Recovery { load: Some(LOAD.into()), timeout, ..Recovery::default() };
         json!({"target": target, "recovery": recovery})

@@ -35,7 +35,9 @@ impl Builder<'_> {
         let mut all = vec![self.health()];
         all.extend(design.release.as_ref().map(|release| self.image(release)));
         if design.inspects() {
-            all.push(self.leaks());
+            let main = self.leaks();
+            let others = self.memory_of_others(&main);
+            all.extend([main].into_iter().chain(others));
         } else if design.workload.can_read_usage {
             all.push(self.usage());
         }
@@ -69,6 +71,7 @@ impl Builder<'_> {
             selector: workload.pods.selector.clone(),
             owner: Some(workload.owner()),
             policy: Some(AlertPolicy::Record),
+            same_builds: true,
             ..Default::default()
         };
         Monitor { pod_health: Some(pods), alerts, ..named("health") }
@@ -133,6 +136,27 @@ impl Builder<'_> {
         Monitor { interval, pod_leaks: Some(pods), ..named("pods") }
     }
 
+    /// Returns a monitor for each other container, because the application can be one of them.
+    fn memory_of_others(&mut self, main: &Monitor) -> Vec<Monitor> {
+        let Some(leaks) = &main.pod_leaks else {
+            return Vec::new();
+        };
+        let mut all = Vec::new();
+        for (number, container) in (2..).zip(self.design.followed_containers()) {
+            let name = format!("pods-{number}");
+            self.comment(&format!("monitors/{name}"), "The memory of another container must not leak either.");
+            let pod_leaks = Some(PodLeaksMonitor {
+                container: Some(escape(container)),
+                only_memory: true,
+                profile_cpu: false,
+                lifecycle: None,
+                ..leaks.clone()
+            });
+            all.push(Monitor { name, interval: main.interval, pod_leaks, ..Monitor::default() });
+        }
+        all
+    }
+
     fn keep_alive(&self) -> Option<KeepAlivePort> {
         let traffic = self.design.keep_alive_traffic()?;
         let requests = traffic.http_requests().into_iter().flat_map(|requests| &requests.all);
@@ -170,6 +194,7 @@ impl Builder<'_> {
             selector: workload.pods.selector.clone(),
             owner: Some(workload.owner()),
             container: self.container(),
+            other_containers: self.design.followed_containers().into_iter().map(escape).collect(),
             patterns: patterns.concat().into_iter().map(str::to_owned).collect(),
             ignore: options.ignore_log.iter().map(|pattern| escape(pattern)).collect(),
             policy: Some(policy),
@@ -189,7 +214,9 @@ impl Builder<'_> {
         if !self.design.has_load() {
             let keep_firing_for = Some(Duration::from_secs(60));
             let alert = AlertRule { keep_firing_for, severity: Severity::Info, ..rule("ErrorLogged", "value > 0") };
-            all.push(Monitor { alerts: vec![alert], ..monitor("errors", search(&[&ERRORS], AlertPolicy::Record)) });
+            // The errors of a helper, such as a log shipper, say nothing about the work of the pods.
+            let errors = PodLogsMonitor { other_containers: Vec::new(), ..search(&[&ERRORS], AlertPolicy::Record) };
+            all.push(Monitor { alerts: vec![alert], ..monitor("errors", errors) });
         }
         all
     }

@@ -32,7 +32,7 @@ impl Builder<'_> {
             step
         };
         let steps = (1..=times.outages.count).map(step).chain([sleep("reconnect", RECONNECT_SECONDS)]).collect();
-        let on_not_recovered = Some(self.repair().into());
+        let on_not_recovered = self.repair();
         Some(Phase { on_not_recovered, ..phase(PHASE, Some(&conditions.join(" && ")), steps) })
     }
 

@@ -1,13 +1,13 @@
 //! Images that the pods of a `podHealth` monitor run. They prove which version a phase has measured.
 
-/// Container whose image a monitor reports.
+/// Container whose image tells the versions apart.
 #[derive(Clone, Debug)]
 pub struct ImageSource {
     /// Name of the container. Unset for that of the application.
     pub container: Option<String>,
 }
 
-/// Image of a pod.
+/// Image of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodImage {
     pub pod: String,
@@ -17,4 +17,6 @@ pub struct PodImage {
     pub digest: Option<String>,
     /// Whether the pod is running and is not being deleted.
     pub is_serving: bool,
+    /// Whether this is the container of the [`ImageSource`].
+    pub is_selected: bool,
 }

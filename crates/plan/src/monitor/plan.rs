@@ -156,6 +156,7 @@ pub struct RulePlan {
 
 /// Parsed monitor.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent properties")]
 pub struct MonitorPlan {
     pub name: String,
     /// Role or cluster that is monitored. Unset for the operator's cluster.
@@ -176,7 +177,7 @@ pub struct MonitorPlan {
     pub is_timed: bool,
     /// Periods in which the lines of a `podLogs` monitor don't match.
     pub ignored_periods: Vec<Period>,
-    /// Container whose images prove the versions of a release.
+    /// Container whose images prove the versions of a release. Unset if the images of the pods don't matter.
     pub images: Option<super::ImageSource>,
 }
 
@@ -189,6 +190,11 @@ impl MonitorPlan {
     /// Returns whether the monitor has its own check for leaks.
     pub const fn finds_leaks(&self) -> bool {
         matches!(self.source, Source::PodLeaks(_))
+    }
+
+    /// Returns whether the monitor checks the CPU of its containers while the loads pause.
+    pub const fn finds_spins(&self) -> bool {
+        matches!(&self.source, Source::PodLeaks(it) if !it.only_memory)
     }
 
     /// Returns whether the faults of the run wait for samples of the monitor, so that it finds small residues.
@@ -313,7 +319,8 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
     let policy = pod_health.as_ref().and_then(|it| it.policy).or(pod_logs.as_ref().and_then(|it| it.policy));
     let has_default_policy = (pod_health.is_some() || pod_logs.is_some()) && policy.is_none() && alerts.is_empty();
     if policy.is_some_and(|policy| policy != AlertPolicy::Record) && !alerts.is_empty() {
-        let problem = "must be unset or Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
+        let problem =
+            "must be unset or Record if `alerts` replaces the default alerts; move your alerts to a second monitor";
         return Err(PlanError::new(format!("{path}.{}.policy", source.kind()), problem));
     }
     let alert_rules = if alerts.is_empty() { default_rules(&source) } else { alerts.clone() };
@@ -328,6 +335,8 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         return Err(PlanError::new(format!("{path}.alerts"), format!("the name {} must be unique", duplicate.1.name)));
     }
     rules.push(failure_rule(interval));
+    let images =
+        matches!(&source, Source::PodHealth(it) if it.same_builds).then_some(super::ImageSource { container: None });
     Ok(MonitorPlan {
         name: name.clone(),
         cluster: cluster.clone(),
@@ -340,7 +349,7 @@ fn parse_monitor(monitor: &Monitor, path: &str) -> Result<MonitorPlan, PlanError
         keeps_subjects: false,
         is_timed: false,
         ignored_periods: Vec::new(),
-        images: None,
+        images,
     })
 }
 

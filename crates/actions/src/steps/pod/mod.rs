@@ -28,7 +28,7 @@ use super::{
 use crate::pull_secrets;
 use manifest::PodParts;
 use soak_api::{
-    Reason, renames,
+    Reason,
     spec::step::{PodStep, ResourceRef},
 };
 use soak_limits::clock;

@@ -51,7 +51,11 @@ fn critical_alert_fails_cycle_unless_fault_explains_it() {
         (&json!({"podHealth": {"policy": "FailCycle"}}), "oomKilled", 105..165, RunPhase::Failed),
         (&own, "oomKilled", 10..70, RunPhase::Succeeded),
     ] {
-        assert_eq!(finish(run_with(monitor.clone()), symptom, seconds.clone()), phase, "{monitor} {symptom} {seconds:?}");
+        assert_eq!(
+            finish(run_with(monitor.clone()), symptom, seconds.clone()),
+            phase,
+            "{monitor} {symptom} {seconds:?}"
+        );
     }
 }
 
@@ -61,4 +65,27 @@ fn active_run_keeps_record_when_its_manifest_is_applied_again() {
     world.edit(json!({"monitors": [{"name": "m", "podHealth": {}}]}));
     assert!(world.plan().monitors[0].has_default_policy);
     assert_eq!(finish(world, "oomKilled", 10..70), RunPhase::Succeeded);
+}
+
+#[test]
+fn moved_tag_of_any_container_ends_run_without_verdict() {
+    for (same_builds, image, digest, expected) in [
+        (true, "proxy:1", "b", RunPhase::Inconclusive),
+        (true, "proxy:1", "a", RunPhase::Running),
+        (true, "proxy:1@sha256:a", "b", RunPhase::Running),
+        (false, "proxy:1", "b", RunPhase::Running),
+    ] {
+        let mut world = run_with(json!({"podHealth": {"sameBuilds": same_builds}}));
+        for (second, digest) in [(1, "a"), (2, "a"), (3, digest), (4, digest)] {
+            world.observe_monitor(second, 0, Ok(Vec::new()));
+            world.monitors.get_mut("m").unwrap().images = vec![soak_plan::monitor::PodImage {
+                pod: format!("shop-{second}"),
+                image: image.into(),
+                digest: Some(digest.into()),
+                is_serving: true,
+                is_selected: false,
+            }];
+        }
+        assert_eq!(world.status().phase, expected, "{image} {digest}: {}", world.status().message);
+    }
 }

@@ -18,7 +18,7 @@ use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, OutputValue, StepFault, StepState, StepStatus},
     findings::Dependency,
-    spec::{step::InjectStep},
+    spec::step::InjectStep,
 };
 use soak_plan::{
     StepResult,

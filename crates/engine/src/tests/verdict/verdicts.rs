@@ -131,7 +131,8 @@ fn success_rate_needs_result_in_half_of_cycles_that_ran_steps() {
         ("true", 5, RunPhase::Succeeded),
         ("cycle.number == 1", 1, RunPhase::Succeeded),
     ] {
-        let mut world = World::new(json!({"cycles": 10, "phases": phases(when), "criteria": {"minSuccessRate": "0.95"}}));
+        let mut world =
+            World::new(json!({"cycles": 10, "phases": phases(when), "criteria": {"minSuccessRate": "0.95"}}));
         for _ in 0..100 {
             for key in world.status().live_steps() {
                 let outputs = json!({"hadEffect": key.cycle <= with_effect});

@@ -49,7 +49,10 @@ pub(super) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) 
         return;
     }
     let mut current = status.current_section.as_ref().map_or(Vec::new(), |it| find(plan, status, it, context));
-    current.retain(|it| needs_faults && it.step.is_some() || periods.clone().any(|period| period.includes(&it.phase, it.step.as_deref())));
+    current.retain(|it| {
+        needs_faults && it.step.is_some()
+            || periods.clone().any(|period| period.includes(&it.phase, it.step.as_deref()))
+    });
     let episodes = &mut status.checks.get_or_insert_default().episodes;
     let is_same = |one: &Episode, other: &Episode| one.phase == other.phase && one.step == other.step;
     for open in episodes.iter_mut().filter(|it| it.until.is_none()) {

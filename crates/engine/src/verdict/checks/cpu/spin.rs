@@ -40,7 +40,7 @@ pub(crate) fn prolongs_pause(plan: &Plan, status: &mut RunState, context: &mut C
         return false;
     }
     let mut found = Vec::new();
-    for monitor in plan.monitors.iter().filter(|monitor| monitor.finds_leaks()) {
+    for monitor in plan.monitors.iter().filter(|monitor| monitor.finds_spins()) {
         let containers = context.observations.monitors.get(&monitor.name).into_iter().flat_map(running);
         let old_images =
             status.monitors().iter().find(|it| it.name == monitor.name).map_or(&[][..], |it| &it.old_images);

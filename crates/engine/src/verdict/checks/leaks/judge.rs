@@ -156,7 +156,7 @@ pub(super) fn judge<'a>(
 ) -> Vec<Finding<'a>> {
     let mut all: Vec<Finding<'a>> = Vec::new();
     for inspection in inspections {
-        let judged = inspection.all_series.iter().filter(|it| !monitor.ignore.contains(&it.resource.to_string()));
+        let judged = inspection.all_series.iter().filter(|it| monitor.checks(&it.resource));
         all.extend(judged.filter_map(|series| judge_series(inspection, series, monitor)));
     }
     for finding in all.iter_mut().filter(|it| it.can_be_steps(monitor)) {

@@ -235,6 +235,11 @@ fn conclude(measured: &Measured<'_>, loads: &[LoadStatus], run: &RunTime) -> Che
     if measured.fields.residues.is_some() {
         leak.judged_faults = measured.residues.judged.iter().cloned().collect();
     }
+    // Such a monitor has others beside it, which name the same pods.
+    let message = match &measured.fields.container {
+        Some(container) if measured.fields.only_memory => format!("container {container}: {message}"),
+        _ => message,
+    };
     CheckResult { status: CheckStatus { name: format!("{}/leaks", measured.name), outcome, message }, evidence }
 }
 
@@ -280,7 +285,8 @@ fn conclude_clean(
         return (Outcome::Inconclusive, format!("no pod was inspected: {cause}"), evidence);
     }
     let longest = measured.longest_hours();
-    let (unmeasured, skipped) = (find_unmeasured(&measured.inspections), measured.skipped_pods());
+    let (mut unmeasured, skipped) = (find_unmeasured(&measured.inspections), measured.skipped_pods());
+    unmeasured.retain(|it| !measured.fields.only_memory || it.resource == Resource::Memory);
     let mut gaps = Vec::from_iter((skipped > 0).then(|| format!("{skipped} more pods were not inspected")));
     let missing: Vec<String> = unmeasured.iter().map(Unmeasured::describe).collect();
     let success = [&[describe_success(findings, longest)], &missing[..], &gaps].concat().join("; ");

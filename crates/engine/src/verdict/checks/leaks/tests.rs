@@ -110,6 +110,18 @@ fn memory_alone_fails_only_near_its_limit_or_after_an_hour() {
 }
 
 #[test]
+fn other_container_is_named_and_checked_only_for_its_memory() {
+    let fields = json!({"container": "b", "onlyMemory": true});
+    let pod = |per_minute| {
+        let sockets = series(Resource::Sockets, track(5, |at| 200.0 * at));
+        [inspection("a", Runtime::Other, vec![sockets, memory(5, per_minute, Some(256.0))])]
+    };
+    expect_with(&fields, &pod(12.0), Outcome::Failed, "container b: pod a leaks 720 MiB of memory per hour");
+    expect_with(&fields, &pod(0.0), Outcome::Succeeded, "container b: ");
+    expect(&pod(0.0), Outcome::Failed, "sockets");
+}
+
+#[test]
 fn memory_of_runtime_that_collects_late_needs_measured_heap() {
     for runtime in [Runtime::Jvm, Runtime::Node, Runtime::DotNet, Runtime::Bun, Runtime::Deno] {
         for memory in [memory(5, 12.0, Some(256.0)), memory(75, 12.0, None)] {

@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use super::name_versions;
-use crate::Context;
+use crate::{Context, monitor::builds::SHORT_DIGEST};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Alerts, CheckResult, CheckStatus, Evidence, Images, Outcome, PhasePods, SectionKind, Versions},
@@ -22,8 +22,6 @@ const DELAY: TimeDelta = TimeDelta::seconds(3);
 const MAX_IMAGES: usize = 8;
 /// Maximum number of old pods that are kept after their deletion.
 const MAX_OLD_PODS: usize = 200;
-/// Length of a digest in a message, with its prefix.
-const SHORT_DIGEST: usize = 19;
 
 /// Notes the images of the pods, and ends a run whose phases can no longer compare both versions.
 pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
@@ -34,8 +32,8 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     if status.termination.is_some() || observation.error.is_some() || observation.has_outage {
         return;
     }
-    let pods = &observation.images;
-    let serving: Vec<&PodImage> = pods.iter().filter(|pod| pod.is_serving && pod.digest.is_some()).collect();
+    let pods: Vec<&PodImage> = observation.images.iter().filter(|it| it.is_selected).collect();
+    let serving: Vec<&PodImage> = pods.iter().copied().filter(|pod| pod.is_serving && pod.digest.is_some()).collect();
     let phase = find_compared_phase(release, status, context);
     let has_started = status.alerts.as_ref().is_some_and(|alerts| alerts.first_cycle_at.is_some());
     let versions = status.checks.get_or_insert_default().versions.get_or_insert_default();
@@ -45,8 +43,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     }
     let conflict =
         phase.as_deref().and_then(|phase| serving.iter().find_map(|pod| find_conflict(release, versions, phase, pod)));
-    let moved = if has_started { pods.iter().find_map(|pod| find_moved_tag(&versions.initial, pod)) } else { None };
-    if let Some(message) = moved.or(conflict) {
+    if let Some(message) = conflict {
         return crate::terminate(status, Reason::Inconclusive, &message, context);
     }
     if let Some(phase) = phase
@@ -95,14 +92,6 @@ fn add_images(images: &mut Images, pods: &[&PodImage]) {
             digests.extend(digest.iter().take(MAX_IMAGES.saturating_sub(digests.len())).cloned());
         }
     }
-}
-
-fn find_moved_tag(initial: &Images, PodImage { pod, image, digest, .. }: &PodImage) -> Option<String> {
-    let (known, digest) = (initial.get(image)?, digest.as_ref()?);
-    let [before, now] = [known.first()?, digest].map(|digest| text::head(digest, SHORT_DIGEST));
-    (!known.contains(digest)).then(|| {
-        format!("the tag of {image} has moved, so pod {pod} now runs {now} instead of {before}, and no rollback restores that; give each version its own tag or a digest")
-    })
 }
 
 /// Returns a message if the pods of the release run more than one build under the same name.

@@ -152,7 +152,7 @@ struct Situation<'a> {
 impl Situation<'_> {
     fn add_readings(&self, residues: &mut Residues, container: &ContainerReadings) {
         let resources = container.inspection.all_series.iter().map(|series| &series.resource);
-        for resource in resources.filter(|resource| !self.monitor.ignore.contains(&resource.to_string())) {
+        for resource in resources.filter(|resource| self.monitor.checks(resource)) {
             ledger::update(residues, container, resource, self);
         }
     }
