@@ -1,5 +1,5 @@
 # The compiler runs on the architecture of your machine, so no emulation is needed.
-FROM --platform=$BUILDPLATFORM rust:1.95-bookworm AS build
+FROM --platform=$BUILDPLATFORM rust:1.100-bookworm AS build
 ARG TARGETARCH
 WORKDIR /source
 COPY . .

@@ -11,7 +11,7 @@ defaults:
   run: {shell: bash}
 
 env:
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   check:

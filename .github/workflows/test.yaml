@@ -14,7 +14,7 @@ defaults:
 
 env:
   CARGO_INCREMENTAL: "0"
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   test:
@@ -33,7 +33,7 @@ jobs:
             actionlint=1.7.12 biome=2.4.10 cargo-deny=0.19.0 cargo-llvm-cov=0.8.5
           echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", cache-dependency-path: tools/xtask/go/*/go.sum}
+        with: {go-version: "1.27", cache-dependency-path: tools/xtask/go/*/go.sum}
       - run: docker buildx build --check .
       - run: cargo xtask test lint
       - run: cargo xtask test audit

@@ -8,9 +8,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use prometheus::{
     Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
-    core::Collector, proto::MetricFamily,
+    core::Collector,
 };
-use soak_api::renames;
 
 use super::{
     families,

@@ -163,7 +163,7 @@ async fn concurrent_writes_do_not_delay_revert() {
     for writer in 0..8 {
         let maps = maps(&namespace);
         writers.spawn(async move {
-            for count in 0_u64.. {
+            for count in 0..u64::MAX {
                 let theirs = Patch::Merge(json!({"data": {"other": format!("{writer} {count}")}}));
                 maps.patch("settings", &PatchParams::default(), &theirs).await.unwrap();
             }

@@ -389,7 +389,7 @@ async fn rare_concurrent_writes_do_not_disturb_run() {
     let runs = namespace.runs();
     let writer = tokio::spawn(async move {
         let mut interval = tokio::time::interval(Duration::from_millis(50));
-        for count in 0_u32.. {
+        for count in 0..u32::MAX {
             interval.tick().await;
             let label = json!({"metadata": {"labels": {"example.com/count": count.to_string()}}});
             let forged = json!({"status": {"message": format!("count {count}")}});

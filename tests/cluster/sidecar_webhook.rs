@@ -20,7 +20,11 @@ pub async fn install(namespace: &Namespace) {
     let address = listener.local_addr().unwrap();
     let identity = rcgen::generate_simple_self_signed([address.ip().to_string()]).unwrap();
     let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-    let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
+    let config = ServerConfig::builder_with_provider(soak_tls::provider().into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![identity.cert.der().clone()], key);
     let acceptor = TlsAcceptor::from(Arc::new(config.unwrap()));
     let router =
         Router::new().route("/", post(async |body: String| ([("content-type", "application/json")], review(&body))));

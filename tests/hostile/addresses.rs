@@ -59,7 +59,7 @@ fn loopback() -> Networks {
 #[tokio::test]
 async fn kubeconfig_server_with_name_of_denied_address_is_not_connected() {
     let trap = Trap::start();
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     for (networks, reached) in [(Networks::default(), false), (loopback(), true)] {
         // The check of the URL accepts host names. Such a name could also resolve to an allowed address first.
         let config = Config::new(format!("https://localhost:{}", trap.address.port()).parse().unwrap());

@@ -76,7 +76,7 @@ async fn attack(attacker: &Namespace, silent: SocketAddr) {
     let targets = json!({"apiVersion": "v1", "kind": "ConfigMap", "selector": {"matchLabels": {"app": "target"}}, "probe": {"url": url, "successCondition": "true"}});
     let fault = json!({"serviceAccountName": "soak", "target": targets, "patch": {"patch": {"data": {"mode": "bad"}}}, "duration": "1s"});
     let injections: Api<FailureInjection> = Api::namespaced(attacker.client.clone(), &attacker.name);
-    for number in 0_u32.. {
+    for number in 0..u32::MAX {
         attacker.create_run(&format!("attack-{number}"), run.clone()).await;
         let injection = json!({"metadata": {"name": format!("attack-{number}")}, "spec": fault});
         injections.create(&PostParams::default(), &serde_json::from_value(injection).unwrap()).await.unwrap();

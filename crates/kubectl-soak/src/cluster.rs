@@ -465,7 +465,7 @@ mod tests {
     /// A tenant chooses the store, and the plugin can run on a machine with a cloud identity.
     #[tokio::test]
     async fn store_at_denied_address_is_not_connected() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let keys = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|key| (key, "eA=="));
         let secret = json!({"metadata": {"name": "s"}, "data": std::collections::BTreeMap::from(keys)}).to_string();
         let service = tower::service_fn(move |_: Request<Body>| {

@@ -149,7 +149,7 @@ mod tests {
 
     #[tokio::test]
     async fn rejected_request_is_repeated_with_new_credentials_of_same_context() {
-        _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let (url, path) = (serve().await, std::env::temp_dir().join(format!("kubeconfig-{:x}", fastrand::u64(..))));
         for (token, current, is_accepted) in [("new", "own", true), ("old", "own", false), ("old", "other", false)] {
             write_kubeconfig(&path, &url, "old", "own");

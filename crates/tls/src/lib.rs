@@ -6,11 +6,22 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use rustls::{
     ClientConfig,
-    crypto::ring,
+    crypto::{CryptoProvider, ring},
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
 };
 
 use verifier::Verifier;
+
+/// Returns the cryptography of all connections.
+#[expect(deprecated, reason = "ring has no post-quantum algorithms, but cross-compiles to each platform of the plugin")]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
+/// Makes [`provider`] the one of libraries that create their own clients. Later calls have no effect.
+pub fn install_provider() {
+    let _ = provider().install_default();
+}
 
 /// Certificates and keys in the PEM format. The default trusts only the public authorities.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -56,7 +67,7 @@ impl Settings {
     ///
     /// Returns a message that starts with the name of the invalid field.
     pub fn client_config(&self, protocol: &str) -> Result<ClientConfig, String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(provider());
         let parse_name = |name: &String| {
             ServerName::try_from(name.clone()).map_err(|_| format!("tls.serverName: `{name}` must be a host name"))
         };

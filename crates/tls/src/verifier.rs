@@ -125,7 +125,7 @@ mod tests {
             (&other, "store", None, false, false),
             (&other, "shop", None, true, true),
         ] {
-            let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+            let algorithms = crate::provider().signature_verification_algorithms;
             let verifier =
                 Verifier::new(vec![valid.clone(), expired.clone()], expected_name.map(name), skips, algorithms);
             let result = verifier.unwrap().verify_server_cert(certificate, &[], &name(host), &[], UnixTime::now());

@@ -42,7 +42,7 @@ pub struct ControlPlane {
 impl ControlPlane {
     /// Starts a control plane with the current CRDs, the permissions of a release, and `objects`, of which the first is the namespace.
     pub async fn start(release: &Release, objects: &[Value]) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("release-{:08x}", fastrand::u32(..)));
         fs::create_dir_all(&directory).unwrap();
         println!("the logs for release {} are in {}", release.name, directory.display());

@@ -114,7 +114,7 @@ enum Benchmark {
 #[tokio::main]
 async fn main() -> ExitCode {
     // rustls needs a default provider if several are linked.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     let results = match Arguments::parse() {
         Arguments { offline: Some(OfflineBenchmark::Analysis { cycles }), .. } => analysis::measure(cycles),
         Arguments { offline: Some(OfflineBenchmark::Verdicts { data }), .. } => verdicts::measure(data.as_deref()),

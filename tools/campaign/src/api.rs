@@ -23,8 +23,7 @@ pub struct ApiClient {
 impl ApiClient {
     /// Connects with a kubeconfig that refers to files with a CA, a client certificate and a key.
     pub fn from_kubeconfig(file: &Path) -> Result<Self> {
-        // An error means that a provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let text = fs::read_to_string(file).with_context(|| format!("failed to read {}", file.display()))?;
         let config: Value = serde_yaml_ng::from_str(&text)?;
         let cluster = &config["clusters"][0]["cluster"];
@@ -48,7 +47,7 @@ impl ApiClient {
 
     /// Connects to a server without credentials, such as Toxiproxy.
     pub fn plain(url: &str) -> Result<Self> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let client = Client::builder().no_proxy().connect_timeout(Duration::from_secs(5)).build()?;
         Ok(Self { url: url.to_owned(), client })
     }

@@ -209,7 +209,7 @@ impl Sandbox {
 
     /// Repeatedly writes to the status of all unfinished runs.
     pub async fn write_statuses(self, state: Arc<SessionState>) {
-        for count in 0_u64.. {
+        for count in 0..u64::MAX {
             tokio::time::sleep(INTERVAL).await;
             for run in newest(&state) {
                 if run.deleted || is_final(names::text(&run.object["status"]["phase"])) {

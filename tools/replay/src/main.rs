@@ -41,7 +41,7 @@ fn run(command: Command) -> Result<()> {
     match command {
         Command::Record(options) => {
             // rustls needs a default provider if several are linked.
-            let _ = rustls::crypto::ring::default_provider().install_default();
+            soak_tls::install_provider();
             tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(record::run(&options))
         }
         Command::Judge { directory, names } => corpus::judge(&directory, &names),

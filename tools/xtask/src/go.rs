@@ -47,7 +47,7 @@ pub fn run(directory: &Path, arguments: &[&str]) -> Result<String> {
         // The compiler is faster with fewer garbage collections.
         .env("GOGC", "400")
         .output()
-        .context("failed to start go; install Go 1.26")?;
+        .context("failed to start go; install Go 1.27")?;
     let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     if !output.status.success() {
         bail!("go {} failed in {}:\n{stdout}{stderr}", arguments.join(" "), directory.display());

@@ -55,7 +55,7 @@ const TIMEOUT: u8 = 5;
 /// Runs a command and returns one of the exit codes that the help lists.
 pub fn main(arguments: Arguments) -> ExitCode {
     // rustls requires an explicit choice if several TLS providers are linked.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    soak_tls::install_provider();
     // Commands read and write YAML, and the main thread has only 1 MiB on Windows.
     match soak_api::limits::with_parser_stack(|| run(arguments)) {
         Ok(code) => code,
@@ -306,7 +306,8 @@ mod tests {
         let expected = "soakrun \"nightly\" has already finished: Failed; to start the next attempt, use `kubectl soak rerun nightly`";
         assert_eq!(error.to_string(), expected);
         status.phase = RunPhase::Running;
-        control(&cluster_with_run(&status), "nightly", json!({"suspend": true}), "suspended").await.unwrap();
+        let code = control(&cluster_with_run(&status), "nightly", json!({"suspend": true}), "suspended").await.unwrap();
+        assert_eq!(code, ExitCode::SUCCESS);
     }
 
     #[test]

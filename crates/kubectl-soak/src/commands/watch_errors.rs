@@ -85,7 +85,7 @@ mod tests {
     /// The plugin returns one token that has already expired, and then fails, so no request leaves the process.
     #[tokio::test]
     async fn failing_credential_plugin_ends_watch() {
-        _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let path = std::env::temp_dir().join(format!("kubeconfig-{:x}", fastrand::u64(..)));
         let (session, version) = (path.with_extension("session"), "client.authentication.k8s.io/v1beta1");
         let status = json!({"token": "old", "expirationTimestamp": "2020-01-01T00:00:00Z"});

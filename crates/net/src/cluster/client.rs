@@ -585,7 +585,7 @@ mod tests {
 
     #[tokio::test]
     async fn client_for_other_cluster_does_not_copy_namespace_of_kubeconfig() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let mut config = Config::new(http::Uri::from_static("http://192.0.2.7"));
         config.default_namespace = "a".repeat(100_000);
         assert_eq!(connect_restricted(&config, &Networks::default()).unwrap().default_namespace(), "default");
@@ -629,7 +629,7 @@ mod tests {
             // An early end of the connection would also be an error.
             let _ = connection.read(&mut [0]).await;
         });
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let client = connect_restricted(&Config::new(url), &Networks::allow_all()).unwrap();
         assert!(client.send(Request::get("/").body(Body::empty()).unwrap()).await.is_err());
     }
@@ -673,7 +673,7 @@ mod tests {
             }
             posts
         });
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        soak_tls::install_provider();
         let clients = ImpersonatingClients::new(connect(Config::new(url)).unwrap());
         let client = clients.client(&Account { namespace: "team".into(), name: "soak".into() }).unwrap();
         for answer in answers {

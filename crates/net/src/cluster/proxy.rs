@@ -19,7 +19,7 @@ pub(super) fn choose(server: &Uri, configured: Option<Uri>, variable: impl Fn(&s
     let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
     let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
     let proxy = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
-    let matcher = Matcher::builder().https(proxy.clone()).no(read("NO_PROXY").unwrap_or_default()).build();
+    let matcher = Matcher::builder().https(proxy.clone()).no(read("NO_PROXY").unwrap_or_default()).build_lossy();
     matcher.intercept(server).filter(|_| !is_local).and_then(|_| proxy.parse().ok())
 }
 

@@ -302,6 +302,7 @@ impl ConnectionTask {
     }
 
     /// Connects with the Secret's kubeconfig, unless the existing connection uses the same kubeconfig.
+    #[expect(clippy::result_large_err, reason = "the caller stores the observation as it is")]
     async fn connect(
         &self,
         secret: SecretObservation,

@@ -1,6 +1,6 @@
 module server
 
-go 1.26
+go 1.27.0
 
 require (
 	github.com/labstack/echo-contrib v0.16.0

@@ -1,6 +1,6 @@
 module server
 
-go 1.26
+go 1.27.0
 
 require github.com/redis/go-redis/v9 v9.17.3
 

@@ -1,6 +1,6 @@
 module server
 
-go 1.26
+go 1.27.0
 
 require go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.55.0
 

@@ -53,9 +53,7 @@ fn main() -> ExitCode {
 
 #[tokio::main(flavor = "current_thread")]
 async fn run(options: Options) -> Result<()> {
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .map_err(|_| anyhow::anyhow!("a TLS provider is already installed"))?;
+    soak_tls::install_provider();
     let hubs = [Connection::open("hub-a", &options.hub_a).await?, Connection::open("hub-b", &options.hub_b).await?];
     let mut simulation = Simulation { clock: Clock::new(options.timing), problems: Problems::default() };
     println!("simulating the controllers of two hubs");

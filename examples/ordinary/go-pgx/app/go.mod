@@ -1,6 +1,6 @@
 module server
 
-go 1.26.8
+go 1.27.0
 
 require github.com/jackc/pgx/v5 v5.7.6
 

@@ -73,7 +73,7 @@ fn measure_data(results: &mut Results, path: &Path) -> Result<()> {
         benchmarks.entry(name).or_default().push(values.with_context(problem)?);
     }
     let forks = benchmarks.values().flat_map(|forks| forks.windows(2));
-    let pairs = forks.flat_map(|forks| forks[0].chunks_exact(SHORT).zip(forks[1].chunks_exact(SHORT)));
+    let pairs = forks.flat_map(|forks| forks[0].as_chunks::<SHORT>().0.iter().zip(forks[1].as_chunks::<SHORT>().0));
     let pairs: Vec<Pair> = pairs.map(|(before, after)| [before.to_vec(), after.to_vec()]).collect();
     ensure!(!pairs.is_empty(), "{} must have two forks of a benchmark with {SHORT} values", path.display());
     let rate =

@@ -21,7 +21,7 @@ use crate::{
 const JAVA_MODULES: &str =
     "java.desktop,java.instrument,java.management,java.naming,java.rmi,java.security.jgss,java.sql,jdk.httpserver";
 
-const NODE_VERSION: &str = "24";
+const NODE_VERSION: &str = "26";
 
 fn source(path: &str) -> PathBuf {
     workspace::root().join("examples/leaks").join(path)

@@ -1,5 +1,6 @@
 //! `junit.xml`: test results with one suite per section.
 
+use chrono::{DateTime, SecondsFormat, Utc};
 use quick_junit::{
     NonSuccessKind, Report as Junit, TestCase as JunitCase, TestCaseStatus, TestRerun, TestSuite as JunitSuite,
 };
@@ -23,7 +24,7 @@ fn render_suite(report: &Report, TestSuite { section, cases }: &TestSuite<'_>) -
     let name = section.map_or_else(|| run.clone(), |section| format!("{run}.{}", section_name(section)));
     let mut suite = JunitSuite::new(name.as_str());
     if let Some(section) = section {
-        suite.set_timestamp(section.started_at.fixed_offset());
+        suite.timestamp = timestamp(section.started_at);
         if let Some(time) = section.seconds.and_then(duration) {
             suite.set_time(time);
         }
@@ -53,7 +54,7 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
         status.add_reruns(case.step.into_iter().flat_map(failed_attempts).map(|attempt| {
             let mut rerun = TestRerun::new(NonSuccessKind::Failure);
             rerun.set_type(attempt.reason.as_str()).set_message(attempt.message.as_str());
-            rerun.set_timestamp(attempt.started_at.fixed_offset());
+            rerun.timestamp = timestamp(attempt.started_at);
             rerun
         }));
     } else if let Some(attempt) = case.step.into_iter().flat_map(failed_attempts).last()
@@ -74,7 +75,7 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
         rendered.set_time(time);
     }
     if let Some(at) = step.started_at {
-        rendered.set_timestamp(at.fixed_offset());
+        rendered.timestamp = timestamp(at);
     }
     if has_failed || step.state == StepState::Failed {
         if let Some(log) = &step.log {
@@ -87,6 +88,10 @@ fn render_case(class: &str, case: &TestCase<'_>) -> JunitCase {
         }
     }
     rendered
+}
+
+fn timestamp(at: DateTime<Utc>) -> Option<quick_junit::Rfc3339Timestamp> {
+    at.to_rfc3339_opts(SecondsFormat::Millis, false).parse().ok()
 }
 
 fn duration(seconds: f64) -> Option<std::time::Duration> {
