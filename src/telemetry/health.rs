@@ -116,7 +116,7 @@ fn report<'a>(probe: &str, checks: impl IntoIterator<Item = (&'a str, bool, Opti
     for (check, ok, detail) in checks {
         passed &= ok;
         let (mark, word) = if ok { ('+', "ok") } else { ('-', "failed") };
-        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+        let detail = detail.map_or_default(|detail| format!(": {detail}"));
         let _ = writeln!(body, "[{mark}]{check} {word}{detail}");
     }
     let _ = writeln!(body, "{probe} check {}", if passed { "passed" } else { "failed" });

@@ -60,7 +60,7 @@ pub async fn inject(namespace: &Namespace, name: &str, mut spec: Value) -> Failu
 
 pub async fn wait_until(namespace: &Namespace, name: &str, phase: InjectionPhase) -> FailureInjection {
     let has_phase = |injection: &FailureInjection| {
-        let current = injection.status.as_ref().map(|it| it.phase).unwrap_or_default();
+        let current = injection.status.as_ref().map_or_default(|it| it.phase);
         assert!(
             current == phase || !current.is_final(),
             "{name} finished in another phase: {:#}",

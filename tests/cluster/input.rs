@@ -22,7 +22,7 @@ fn wait(kind: &str, name: &str, condition: &str) -> Value {
 
 fn message(run: &SoakRun, type_: &str) -> String {
     let conditions = run.status.iter().flat_map(|it| &it.conditions).cloned().collect::<Vec<_>>();
-    condition::find(&conditions, type_).map(|it| it.message.clone()).unwrap_or_default()
+    condition::find(&conditions, type_).map_or_default(|it| it.message.clone())
 }
 
 #[tokio::test]

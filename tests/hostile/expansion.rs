@@ -240,7 +240,7 @@ fn expressions_of_manifest_share_one_budget() {
 fn private_key_of_json_parser_has_no_effect() {
     let document = json!({"$serde_json::private::RawValue": format!("[{}0]", r#"{"":0},"#.repeat(100_000))});
     let parsed: Value = bounded("JSON in a string", || soak_api::limits::parse(document.to_string()).unwrap());
-    assert!(parsed == document);
+    assert_eq!(parsed, document);
 }
 
 #[test]

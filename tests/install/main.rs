@@ -70,7 +70,7 @@ async fn objects_of_release(client: &Client, release: &str) -> Vec<String> {
         let api: Api<DynamicObject> = Api::all_with(client.clone(), &resource);
         let namespaced = capabilities.scope == Scope::Namespaced;
         // Another test can delete a CRD while this test lists its objects.
-        for object in api.list(&selector).await.map(|list| list.items).unwrap_or_default() {
+        for object in api.list(&selector).await.map_or_default(|list| list.items) {
             let namespace = if namespaced { object.namespace().unwrap_or_default() } else { String::new() };
             found.push(format!("{} {namespace}/{}", resource.kind, object.name_any()));
         }

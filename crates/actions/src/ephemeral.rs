@@ -114,7 +114,7 @@ impl<'a> Target<'a> {
         // The kubelet counts a restart only when the next container starts.
         match (self.restarts().checked_sub(restarts)?, is_waiting) {
             (0, false) => self.state()?.terminated.as_ref().map(End::from),
-            (0, true) | (1, false) => Some(last.map(End::from).unwrap_or_default()),
+            (0, true) | (1, false) => Some(last.map_or_default(End::from)),
             _ => Some(End::default()),
         }
     }

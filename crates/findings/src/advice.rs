@@ -97,9 +97,9 @@ pub(crate) fn for_dead_connections(fault: &Fault) -> String {
 }
 
 fn for_recovery(fault: Option<&Fault>) -> String {
-    let peers = fault.map(words::peers).unwrap_or_default();
+    let peers = fault.map_or_default(words::peers);
     match fault.and_then(|fault| fault.behavior) {
-        Some(FaultBehavior::DeadConnections) => fault.map(for_dead_connections).unwrap_or_default(),
+        Some(FaultBehavior::DeadConnections) => fault.map_or_default(for_dead_connections),
         Some(FaultBehavior::Stall) => {
             format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
         }
@@ -203,7 +203,7 @@ fn allow_check(kind: FindingKind, CheckResult { status, evidence }: &CheckResult
 pub(crate) fn for_open_leak(step: NextStep, resource: Option<&Resource>, reader: Reader<'_>) -> String {
     let round_up =
         |hours: f64| format::forecast(if hours < 3.0 { (hours * 60.0 - 1e-6).ceil() / 60.0 } else { hours.ceil() });
-    let resource = resource.map(ToString::to_string).unwrap_or_default();
+    let resource = resource.map_or_default(ToString::to_string);
     match (step, reader.test()) {
         (NextStep::RaiseLimit, _) => "raise the limit to see whether the growth ends".into(),
         (NextStep::RunLonger { hours }, None) => {
@@ -249,7 +249,7 @@ pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advic
     if resource == Some(&Resource::Processes) && site.is_some_and(|site| site.ends_with(Site::ZOMBIE)) {
         return Advice { fix: REAP.into(), allow };
     }
-    let site = site.map(|site| format!(", starting at {site}")).unwrap_or_default();
+    let site = site.map_or_default(|site| format!(", starting at {site}"));
     let fix = match resource {
         Some(Resource::Goroutines | Resource::Threads) => "end each of them with its request, on errors too",
         Some(Resource::Sockets | Resource::Descriptors) => "close each of them after its use, on errors too",

@@ -104,7 +104,7 @@ impl<'a> Reader<'a> {
         Some(match allow {
             Allow::Fault(fault) => self.leave_out(plan, fault)?,
             Allow::SlowRecovery(fault) => {
-                let without = self.leave_out(plan, fault).map(|option| format!(", or {option}")).unwrap_or_default();
+                let without = self.leave_out(plan, fault).map_or_default(|option| format!(", or {option}"));
                 self.set("--recovery-timeout", "5m") + &without
             }
             Allow::Growth(name) | Allow::Id(name) => self.list("--ignore", &[name]),

@@ -220,7 +220,7 @@ fn describe_unready_pod(run: &Run<'_>, incident: &Incident) -> Option<String> {
     // The pods of earlier failures can have been starting then.
     let unready = evidence.pods.iter().filter(|pod| !pod.ready && pod.at.is_none_or(|at| step.started_at <= Some(at)));
     let pod = unready.max_by_key(|pod| pod.at.unwrap_or(evidence.at))?;
-    let image = pod.containers.first().map(|it| format!(" with {}", it.image)).unwrap_or_default();
+    let image = pod.containers.first().map_or_default(|it| format!(" with {}", it.image));
     let warning = evidence.events.iter().rfind(|event| event.pod == pod.name && event.is_warning);
     let cause = warning.map_or(&pod.state, |event| &event.message);
     Some(format!("pod {}{image} doesn't get ready ({})", pod.name, quote(cause)))

@@ -283,7 +283,7 @@ impl<'a> Design<'a> {
 
 /// Returns the name of a workload for the names of other objects, with an end that makes it unique.
 pub fn short_name(workload: &str, suffix: Option<&str>) -> String {
-    let suffix = suffix.map(|suffix| format!("-{suffix}")).unwrap_or_default();
+    let suffix = suffix.map_or_default(|suffix| format!("-{suffix}"));
     let name = text::head(workload, MAX_NAME - suffix.len()).replace('.', "-");
     format!("{}{suffix}", name.trim_end_matches('-'))
 }

@@ -79,7 +79,7 @@ impl Design<'_> {
         let workload = self.workload;
         let cut = |text: &String| text::cut(text, MAX_TEXT);
         let traffic = self.traffic.as_ref().ok();
-        let requests = traffic.filter(|_| workload.script.is_none()).map(Traffic::titles).unwrap_or_default();
+        let requests = traffic.filter(|_| workload.script.is_none()).map_or_default(Traffic::titles);
         let mut plan = TestPlan {
             workload_ref: WorkloadRef { api_version: None, kind: workload.kind, name: workload.name.clone() },
             replicas: workload.replicas().try_into().ok(),

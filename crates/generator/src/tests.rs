@@ -537,7 +537,7 @@ fn wrong_arguments_name_cure() {
 fn release(faults: Option<&str>) -> TestOptions {
     TestOptions {
         new_image: Some("example/shop:1.43".into()),
-        faults: faults.map(list).unwrap_or_default(),
+        faults: faults.map_or_default(list),
         ..TestOptions::default()
     }
 }

@@ -63,7 +63,7 @@ impl Archive {
     }
 
     fn not_found(&self, what: &str) -> CliError {
-        let namespace = self.namespace.as_ref().map(|it| format!(" in namespace {it}")).unwrap_or_default();
+        let namespace = self.namespace.as_ref().map_or_default(|it| format!(" in namespace {it}"));
         CliError::NoRecords(format!(
             "{} has no {what}{namespace}; --from must be the place of spec.results.objectStore.url, which has a directory for each namespace",
             self.url

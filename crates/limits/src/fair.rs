@@ -221,7 +221,7 @@ mod tests {
         let quarter = semaphore.try_acquire_many("b", 4).unwrap();
         assert!(half.resize(2));
         assert!(!half.resize(usize::MAX));
-        assert!(half.count() == 2);
+        assert_eq!(half.count(), 2);
         drop((half, quarter));
         assert!(semaphore.try_acquire_many("a", 0).is_some());
     }

@@ -254,7 +254,7 @@ impl ObjectStoreClient {
         });
         let lines = records.map_ok(|(part, text)| match part {
             RecordPart::Summary => log.end().into_bytes(),
-            _ => limits::parse(&text).map(|record| log.section(&record).into_bytes()).unwrap_or_default(),
+            _ => limits::parse(&text).map_or_default(|record| log.section(&record).into_bytes()),
         });
         self.write_stream(run, RUN_LOG_FILE, lines.boxed()).await
     }

@@ -72,7 +72,7 @@ fn format_line(record: Bytes) -> String {
     let parsed = limits::parse::<CycleRecord>(&record).ok();
     drop(record);
     let line = parsed.and_then(|record| serde_json::to_string(&SeriesLine::from_record(&record)).ok());
-    line.map(|line| line + "\n").unwrap_or_default()
+    line.map_or_default(|line| line + "\n")
 }
 
 #[cfg(test)]

@@ -206,7 +206,7 @@ impl Etcd {
     /// Returns the number of voting members from a linearizable read.
     pub fn voting_members(&self, endpoint: usize) -> Result<usize, RequestError> {
         let response = self.call(endpoint, "/v3/cluster/member/list", &json!({"linearizable": true}))?;
-        let members = response["members"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let members = response["members"].as_array().map_or_default(Vec::as_slice);
         Ok(members.iter().filter(|member| member["isLearner"] != json!(true)).count())
     }
 
@@ -264,7 +264,7 @@ fn parse_page(response: &Value) -> Result<Page, RequestError> {
         let bytes = STANDARD.decode(value.as_str().unwrap_or_default()).map_err(|_| invalid(field))?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     };
-    let pairs = response["kvs"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let pairs = response["kvs"].as_array().map_or_default(Vec::as_slice);
     let keys = pairs.iter().map(|pair| {
         Ok(KeyValue {
             key: decode(&pair["key"], "key")?,

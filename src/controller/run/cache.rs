@@ -230,12 +230,12 @@ impl RunCache {
 
     /// Returns the signals of inspectors that have opened nothing so far.
     pub fn signals(&self) -> Vec<SentSignal> {
-        self.inner.lock().monitors.as_ref().map(|monitors| monitors.signals()).unwrap_or_default()
+        self.inner.lock().monitors.as_ref().map_or_default(|monitors| monitors.signals())
     }
 
     /// Returns the observations of running monitors.
     pub fn monitor_observations(&self) -> BTreeMap<String, MonitorObservation> {
-        self.inner.lock().monitors.as_ref().map(|monitors| monitors.observations(&[])).unwrap_or_default()
+        self.inner.lock().monitors.as_ref().map_or_default(|monitors| monitors.observations(&[]))
     }
 
     /// Returns the latest samples of the monitors, if they are running. See [`Monitors::latest_samples`].
@@ -256,7 +256,7 @@ impl RunCache {
 
     /// Returns the observations of a step attempt.
     pub fn step(&self, key: &StepKey) -> StepCache {
-        self.inner.lock().steps.get(key).map(|step| (**step).clone()).unwrap_or_default()
+        self.inner.lock().steps.get(key).map_or_default(|step| (**step).clone())
     }
 
     /// Returns the redactor if it is not older than `within`.

@@ -189,7 +189,7 @@ async fn reconcile_run(
         };
         let (run, plan) = match resolved {
             Ok(run) if spec_changed => {
-                let digest = run.status.as_ref().map(|status| status.spec_digest.as_str()).unwrap_or_default();
+                let digest = run.status.as_ref().map_or_default(|status| status.spec_digest.as_str());
                 (run.clone(), ctx.plans.get_by_digest(&run, digest.into()))
             }
             Ok(run) => (run.clone(), plan_of(ctx, &run, cached)),

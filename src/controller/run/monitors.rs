@@ -168,7 +168,7 @@ pub fn section_samples(
         let details = MonitorRecord {
             waits: waits.filter(|it| it.at >= section.started_at).cloned().collect(),
             restarts: monitor::restarts(status, &monitor.name, section),
-            lines: observation.map(|it| it.lines.until(until)).unwrap_or_default(),
+            lines: observation.map_or_default(|it| it.lines.until(until)),
             collections: collections.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
             profilings: profilings.filter(|it| it.at.timestamp_millis() <= until).cloned().collect(),
             starvations: starvations.filter(|it| it.from.timestamp_millis() <= until).cloned().collect(),
@@ -189,8 +189,8 @@ pub fn run_samples(
         let observation = observations.get(&monitor.name);
         let stored = status.monitors().iter().find(|it| it.name == monitor.name);
         let details = MonitorRecord {
-            phases: stored.map(|it| it.phases.clone()).unwrap_or_default(),
-            lines: observation.map(|it| it.lines.first.clone()).unwrap_or_default(),
+            phases: stored.map_or_default(|it| it.phases.clone()),
+            lines: observation.map_or_default(|it| it.lines.first.clone()),
             inspections: soak_engine::inspections(monitor, status, observation).iter().map(Into::into).collect(),
             ..MonitorRecord::default()
         };

@@ -65,7 +65,7 @@ pub fn observe(ctx: &RunContext, plan: &PlanResult, run: &SoakRun, cache: &RunCa
         monitors,
         signals: cache.signals(),
         workers: cache.workers.observe(status.attempt),
-        clusters: plan.as_ref().map(|plan| observe_clusters(ctx, plan, run, &clusters)).unwrap_or_default(),
+        clusters: plan.as_ref().map_or_default(|plan| observe_clusters(ctx, plan, run, &clusters)),
         pods: clusters
             .all()
             .filter(|(_, cluster)| cluster.pods.is_synced())
@@ -159,7 +159,7 @@ fn observe_steps(
 /// event reports this.
 pub fn next_pending_deadline(ctx: &RunContext, cache: &RunCache, run: &SoakRun) -> Option<DateTime<Utc>> {
     let clusters = cache.connections.clusters(&ctx.controller.clusters);
-    let active_steps = run.status.as_ref().map(RunState::live_steps).unwrap_or_default();
+    let active_steps = run.status.as_ref().map_or_default(RunState::live_steps);
     let identity = run_identity(run);
     let now = clock::now();
     active_steps

@@ -158,7 +158,7 @@ fn operator() -> Page {
 fn add_commands(mut page: Page, command: &Command, path: &str) -> Page {
     for subcommand in command.get_subcommands().filter(|it| !it.is_hide_set()) {
         let path = format!("{path} {}", subcommand.get_name());
-        let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
+        let about = subcommand.get_about().map_or_default(ToString::to_string);
         if subcommand.has_subcommands() {
             page = add_commands(page, subcommand, &path);
         } else {
@@ -194,7 +194,7 @@ fn name(argument: &Arg) -> String {
     // The name of the environment variable already says what the value is.
     let has_value_name = argument.get_action().takes_values() && argument.get_env().is_none();
     let value = argument.get_value_names().filter(|_| has_value_name).and_then(|names| names.first());
-    format!("`{}`", [flags.join(", "), value.map(ToString::to_string).unwrap_or_default()].join(" ").trim())
+    format!("`{}`", [flags.join(", "), value.map_or_default(ToString::to_string)].join(" ").trim())
 }
 
 fn variable(argument: &Arg) -> String {
@@ -202,7 +202,7 @@ fn variable(argument: &Arg) -> String {
 }
 
 fn describe(argument: &Arg) -> String {
-    let mut text = argument.get_help().map(ToString::to_string).unwrap_or_default();
+    let mut text = argument.get_help().map_or_default(ToString::to_string);
     text.truncate(text.trim_end_matches('.').len());
     text.push('.');
     let values = argument.get_possible_values();

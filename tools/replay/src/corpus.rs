@@ -32,7 +32,7 @@ impl Case {
             Ok(status) => format!("{} ({})", describe(&Verdict::of(status)), status.message),
             Err(error) => format!("no verdict, because {error:#}"),
         };
-        let live = live.as_ref().map(|live| format!("\n  live: {}", describe(live))).unwrap_or_default();
+        let live = live.as_ref().map_or_default(|live| format!("\n  live: {}", describe(live)));
         Some(format!("{name}: {found}\n  expected: {}{live}", describe(expected)))
     }
 }

@@ -272,7 +272,7 @@ impl Fetcher {
 
     /// Returns the results of the inspectors of a `podLeaks` monitor.
     pub(super) fn take_inspections(&mut self) -> Inspections {
-        self.inspectors.as_mut().map(Inspectors::take_results).unwrap_or_default()
+        self.inspectors.as_mut().map_or_default(Inspectors::take_results)
     }
 
     async fn fetch_matches(&mut self, it: &PodLogsMonitor) -> Result<Option<Vec<Subject>>, String> {
@@ -295,7 +295,7 @@ impl Fetcher {
 
     /// Returns the first lines that matched in the last evaluation of a `podLogs` monitor. The next one counts only later lines.
     pub(super) fn take_lines(&mut self) -> Vec<MatchedLine> {
-        self.logs.as_mut().map(LogWatch::take_lines).unwrap_or_default()
+        self.logs.as_mut().map_or_default(LogWatch::take_lines)
     }
 
     /// Returns the connection to a cluster, or `None` if the monitor has moved to another one.

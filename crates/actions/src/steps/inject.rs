@@ -50,7 +50,7 @@ fn to_resource_step(step: &InjectStep, ctx: &StepContext<'_>) -> ResourceStep {
     if spec.get("seed").is_none() {
         // Each attempt makes different choices, which depend only on the run's seed.
         let key = ctx.key;
-        let seed = ctx.scope.get("run").map(|run| run["seed"].to_string()).unwrap_or_default();
+        let seed = ctx.scope.get("run").map_or_default(|run| run["seed"].to_string());
         let attempt = format!("{}/{}/{}/{}", key.cycle, key.phase, key.step, key.attempt);
         spec["seed"] = json!(soak_plan::injection::draw(&seed, &attempt, MAX_SEED));
     }

@@ -148,7 +148,7 @@ fn seconds(microseconds: u64) -> f64 {
 
 #[expect(clippy::cast_possible_truncation, reason = "the largest index is 2,239")]
 const fn index_of(value: u64) -> u16 {
-    let shift = (u64::BITS - value.leading_zeros()).saturating_sub(PRECISION + 1);
+    let shift = value.bit_width().saturating_sub(PRECISION + 1);
     (((shift as u64) << PRECISION) + (value >> shift)) as u16
 }
 

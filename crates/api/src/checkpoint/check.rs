@@ -163,7 +163,7 @@ impl Evidence {
 /// Returns the name of a metric with its percentile and its time, such as `P99 of loads.shop.latency outside of faults`. Baselines are
 /// stored under this name.
 pub fn quantity_name(metric: &str, of: Option<Percentile>, during: &str) -> String {
-    let of = of.map(|of| format!("{of:?} of ")).unwrap_or_default();
+    let of = of.map_or_default(|of| format!("{of:?} of "));
     format!("{of}{metric} {during}").trim_end().to_owned()
 }
 

@@ -33,11 +33,11 @@ pub fn upgrade_object(object: &mut Value) -> Vec<Rename> {
     if let Some((shape, status)) = table::status(&kind).zip(object.get_mut("status")) {
         upgrade(shape, status);
     }
-    object.get_mut("spec").map(|spec| upgrade_spec(&kind, spec)).unwrap_or_default()
+    object.get_mut("spec").map_or_default(|spec| upgrade_spec(&kind, spec))
 }
 
 /// Translates the spec of an object, and returns its old names. Their pointers start with `/spec`.
 pub fn upgrade_spec(kind: &str, spec: &mut Value) -> Vec<Rename> {
-    let renames = table::spec(kind).map(|shape| upgrade(shape, spec)).unwrap_or_default();
+    let renames = table::spec(kind).map_or_default(|shape| upgrade(shape, spec));
     renames.into_iter().map(|it| Rename { pointer: format!("/spec{}", it.pointer), ..it }).collect()
 }

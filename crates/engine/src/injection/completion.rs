@@ -182,8 +182,7 @@ impl InjectionMachine<'_> {
             _ => " and the fault was reverted",
         };
         let unrestored = self.describe_unrestored();
-        let peers =
-            self.status.figures().describe_peers().map(|it| format!("; affected peers: {it}")).unwrap_or_default();
+        let peers = self.status.figures().describe_peers().map_or_default(|it| format!("; affected peers: {it}"));
         let message = format!("{message}{reverted}{unrestored}{unknown_time}{}{peers}", self.describe_kills());
         self.finish(InjectionPhase::Recovered, reason, &message);
     }

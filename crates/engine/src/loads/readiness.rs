@@ -108,7 +108,7 @@ impl Decision<'_, '_> {
             [_, ..] if is_complete && elapsed >= FAILING_TIME || is_done => {
                 let message = describe_failing(&failing, failing.len() < first.len());
                 let hint = self.plan.spec.connection_hint.as_ref().filter(|_| !self.has_got_response());
-                let hint = hint.map(|hint| format!("; {hint}")).unwrap_or_default();
+                let hint = hint.map_or_default(|hint| format!("; {hint}"));
                 return self.fail(&format!("{message}{}{hint}", self.describe_error()));
             }
             _ => return,

@@ -18,7 +18,7 @@ pub(super) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
         let Source::PodLeaks(fields) = &monitor.source else { continue };
         let Some(observation) = context.observations.monitors.get(&monitor.name) else { continue };
         let stored = status.monitors().iter().find(|it| it.name == monitor.name);
-        let old_images = stored.map(|it| it.old_images.clone()).unwrap_or_default();
+        let old_images = stored.map_or_default(|it| it.old_images.clone());
         // A mistake of the version before a release must not block its fix.
         if fields.lifecycle.is_none() || plan.criteria.release.is_some() && old_images.is_empty() {
             continue;

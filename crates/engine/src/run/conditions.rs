@@ -19,7 +19,7 @@ const STALLED_AFTER: TimeDelta = TimeDelta::minutes(1);
 pub(crate) fn update(plan: Option<&Plan>, status: &mut RunState, context: &mut Context<'_>) {
     status.observed_generation = context.run.metadata.generation.unwrap_or(0);
     status.progress = progress(plan, status);
-    status.current_step = status.current_section.as_ref().map(position).unwrap_or_default();
+    status.current_step = status.current_section.as_ref().map_or_default(position);
     (status.reason, status.message) = reason_and_message(plan, status, context);
     let (reason, message) = (status.reason.clone(), status.message.clone());
     let mut new = run_conditions(status).map(|(type_, value)| (type_, value, reason.clone(), message.clone())).to_vec();

@@ -199,7 +199,7 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
         let record = Some(RecordRef { section: SectionKind::Cycle, cycle: cycle.number });
         let failures = before.cycles.consecutive_failures;
         if cycle.outcome == Outcome::Failed && failures == 0 {
-            let reason = cycle.failure.as_ref().map(|it| it.reason.clone()).unwrap_or_default();
+            let reason = cycle.failure.as_ref().map_or_default(|it| it.reason.clone());
             let message = format!("Cycle {} failed: {}", cycle.number, cycle.reason);
             let kind = NotificationKind::CycleFailed;
             found.push(Notification { record, ..new(kind, Severity::Warning, reason, &message) });

@@ -118,8 +118,7 @@ impl Shop {
                 return status;
             }
             let phase = status.current_section.and_then(|section| section.phases.last().cloned());
-            let (name, age) =
-                phase.map(|it| (it.name, (self.world.now - it.started_at).num_seconds())).unwrap_or_default();
+            let (name, age) = phase.map_or_default(|it| (it.name, (self.world.now - it.started_at).num_seconds()));
             self.sample(behave(&name, age), if name == "new" { "example/shop:1.43" } else { "example/shop:1.42" });
             if crashes && second % 70 == 69 {
                 self.world.crash();

@@ -397,8 +397,7 @@ impl Checker<'_> {
             DASH_HINT.to_owned()
         } else {
             closest_match(name, self.variables.iter().chain(locals.clone()))
-                .map(|suggestion| format!("; did you mean {suggestion}?"))
-                .unwrap_or_default()
+                .map_or_default(|suggestion| format!("; did you mean {suggestion}?"))
         };
         let known = super::variables::join_names(self.variables.iter().chain(locals));
         ExprError::UnknownVariable {
@@ -422,8 +421,7 @@ impl Checker<'_> {
         } else {
             let suggestion =
                 closest_match(name, functions::function_names(method).chain(functions::function_names(!method)))
-                    .map(|suggestion| format!("did you mean {suggestion}? "))
-                    .unwrap_or_default();
+                    .map_or_default(|suggestion| format!("did you mean {suggestion}? "));
             let what = if method { "methods" } else { "functions" };
             format!("{suggestion}{what}: {}", super::variables::join_names(functions::function_names(method)))
         };

@@ -201,7 +201,7 @@ fn expression_lists_references() {
                 format!(
                     "{}{}{}",
                     it.variable,
-                    it.field.map(|field| format!(".{field}")).unwrap_or_default(),
+                    it.field.map_or_default(|field| format!(".{field}")),
                     if it.optional { "?" } else { "" }
                 )
             })

@@ -110,7 +110,7 @@ pub(crate) fn describe_for_test(run: &Run<'_>, evidence: &Evidence) -> Option<St
         (Statistic::Change, None) => format!("the memory is {value} above its baseline (limit {max})"),
         (Statistic::FailureRate, Some(_)) => format!("{value} of the requests failed (limit {max})"),
         (Statistic::FailureRate, None) => {
-            let line = describe_line(run, evidence).map(|line| format!(": {line}")).unwrap_or_default();
+            let line = describe_line(run, evidence).map_or_default(|line| format!(": {line}"));
             format!("the log had errors in {value} of the seconds (limit {max}){line}")
         }
         (percentile, Some(RequestFigure::Latency)) => {
@@ -124,7 +124,7 @@ pub(crate) fn describe_for_test(run: &Run<'_>, evidence: &Evidence) -> Option<St
 fn describe_figures(run: &Run<'_>, CheckResult { status, evidence }: &CheckResult) -> String {
     // The first line of the run can be from another time than that of the check.
     let line = exceeded(evidence).and_then(|_| describe_line(run, evidence));
-    let line = line.map(|line| format!("{line}, and ")).unwrap_or_default();
+    let line = line.map_or_default(|line| format!("{line}, and "));
     let is_rate = evidence.statistic == Some(Statistic::FailureRate) && evidence.metric_name().figure().is_some();
     let phase = match evidence.periods.first() {
         Some(period) if is_rate && evidence.window.is_none() => {
@@ -132,7 +132,7 @@ fn describe_figures(run: &Run<'_>, CheckResult { status, evidence }: &CheckResul
         }
         _ => None,
     };
-    let phase = phase.map(|phase| format!("; it was worst during {phase}")).unwrap_or_default();
+    let phase = phase.map_or_default(|phase| format!("; it was worst during {phase}"));
     format!("{line}check {} failed: {}{phase}", status.name, status.message)
 }
 

@@ -266,7 +266,7 @@ impl<'a> Table<'a> {
         let recoveries = with_effect.filter_map(|step| number_of(step, InjectStep::LOAD_RECOVERY));
         let slowest = recoveries.chain(known.and_then(|it| it.slowest_recovery_seconds)).reduce(f64::max);
         let peers = steps.iter().find_map(|step| text_of(step, InjectStep::PEERS));
-        let start = peers.map(|peers| format!("{}, ", text::cut(peers, MAX_DEPENDENCIES))).unwrap_or_default();
+        let start = peers.map_or_default(|peers| format!("{}, ", text::cut(peers, MAX_DEPENDENCIES)));
         Some(match (last.state, slowest) {
             (StepState::Failed, _) if self.findings.iter().any(|it| !it.kind.is_gap()) => {
                 part(name, Mark::Failed, "didn't recover")

@@ -29,7 +29,7 @@ pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     let of_server = SETTINGS.iter().find(|(name, _)| server.starts_with(name)).map(|(_, setting)| *setting);
     // Without a name, the port belongs to another container.
     let setting = if server.is_empty() { None } else { of_server.or(default_setting(lifecycle.runtime)) };
-    let example = setting.map(|setting| format!(", as with {setting}")).unwrap_or_default();
+    let example = setting.map_or_default(|setting| format!(", as with {setting}"));
     Some(Claim {
         subject: "http".into(),
         message: format!(

@@ -73,7 +73,7 @@ pub fn describe_statistics(counts: &CycleCounts, rate: Option<SuccessRate>, chec
         let word = if counts.inconclusive == 1 { "cycle was" } else { "cycles were" };
         clauses.push(format!("{} {word} inconclusive", counts.inconclusive));
     }
-    let checks = count_checks(checks).map(|checks| format!("{checks}. ")).unwrap_or_default();
+    let checks = count_checks(checks).map_or_default(|checks| format!("{checks}. "));
     format!("{checks}{}.", clauses.join("; "))
 }
 

@@ -63,7 +63,7 @@ impl StatusMessage<'_> {
         if let Some(check) = self.check_of(finding).filter(|_| finding.kind != FindingKind::BusyNode) {
             let verb = if finding.kind.is_gap() { "is inconclusive" } else { "failed" };
             let message = if finding.kind == FindingKind::Residue { &finding.message } else { &check.status.message };
-            let next_step = crate::describe_next_step(check).map(|fix| format!("; {fix}")).unwrap_or_default();
+            let next_step = crate::describe_next_step(check).map_or_default(|fix| format!("; {fix}"));
             return Some(format!("check {} {verb}: {message}{next_step}", check.status.name));
         }
         // The counts of the cycles end with this failure.

@@ -128,7 +128,7 @@ fn rules(permissions: &[&Permission]) -> String {
 }
 
 fn metadata(name: &str, namespace: Option<&str>) -> String {
-    let namespace = namespace.map(|namespace| format!(", namespace: {}", scalar(namespace))).unwrap_or_default();
+    let namespace = namespace.map_or_default(|namespace| format!(", namespace: {}", scalar(namespace)));
     format!("metadata: {{name: {}{namespace}}}\n", scalar(name))
 }
 

@@ -263,7 +263,7 @@ fn format_run(run: &SoakRun, injections: &[FailureInjection], now: DateTime<Utc>
         details: check.status.message.clone(),
     });
     let groups = [
-        section.map(|section| section_rows(run, section, now)).unwrap_or_default(),
+        section.map_or_default(|section| section_rows(run, section, now)),
         with_title(
             "Injections",
             injections.iter().filter(is_current).map(|injection| injection_row(injection, now)).collect(),
@@ -331,21 +331,14 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
             },
         ),
         ("Success rate", status.success_rate.replace(" (", " (confidence interval ")),
-        ("Duration", status.started_at.map(|started| elapsed(started, end)).unwrap_or_default()),
+        ("Duration", status.started_at.map_or_default(|started| elapsed(started, end))),
         ("Remaining", remaining::describe(&run.spec, status, now).unwrap_or_default()),
         (
             "Next cycle",
-            status
-                .next_cycle_at
-                .filter(|at| *at > now)
-                .map(|at| format!("in {}", elapsed(now, at)))
-                .unwrap_or_default(),
+            status.next_cycle_at.filter(|at| *at > now).map_or_default(|at| format!("in {}", elapsed(now, at))),
         ),
         ("Roles", roles.collect::<Vec<_>>().join(", ")),
-        (
-            "Last failure",
-            last_failure.map(|cycle| format!("cycle {}: {}", cycle.number, cycle.reason)).unwrap_or_default(),
-        ),
+        ("Last failure", last_failure.map_or_default(|cycle| format!("cycle {}: {}", cycle.number, cycle.reason))),
     ]
 }
 
@@ -400,7 +393,7 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
     let state = if step.state == StepState::Active { "Running".to_owned() } else { format!("{:?}", step.state) };
     let attempt = if step.attempt > 1 { format!("attempt {}", step.attempt) } else { String::new() };
     let retry = step.retry_at.filter(|at| step.state == StepState::Waiting && *at > now);
-    let retry = retry.map(|at| format!("retry in {}", elapsed(now, at))).unwrap_or_default();
+    let retry = retry.map_or_default(|at| format!("retry in {}", elapsed(now, at)));
     let pod = match &step.pod {
         Some(pod) if step.state.is_live() => format!("pod {pod}"),
         _ => String::new(),
@@ -410,7 +403,7 @@ fn step_row(step: &StepStatus, now: DateTime<Utc>) -> Row {
         depth: 2,
         name: step.name.clone(),
         state,
-        time: step.started_at.map(|started| elapsed(started, step.finished_at.unwrap_or(now))).unwrap_or_default(),
+        time: step.started_at.map_or_default(|started| elapsed(started, step.finished_at.unwrap_or(now))),
         details: parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", "),
     }
 }
@@ -439,7 +432,7 @@ fn injection_row(injection: &FailureInjection, now: DateTime<Utc>) -> Row {
         depth: 1,
         name: injection.name_any(),
         state: status.phase.as_str().to_owned(),
-        time: status.injected_at.map(|at| elapsed(at, status.finished_at.unwrap_or(now))).unwrap_or_default(),
+        time: status.injected_at.map_or_default(|at| elapsed(at, status.finished_at.unwrap_or(now))),
         details: parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", "),
     }
 }
@@ -454,7 +447,7 @@ fn with_title(title: &str, mut rows: Vec<Row>) -> Vec<Row> {
 }
 
 fn deadline(at: Option<DateTime<Utc>>, now: DateTime<Utc>) -> String {
-    at.map(|at| format!("times out in {}", elapsed(now, at))).unwrap_or_default()
+    at.map_or_default(|at| format!("times out in {}", elapsed(now, at)))
 }
 
 /// Escapes text from the cluster, which could control the terminal or forge a row.

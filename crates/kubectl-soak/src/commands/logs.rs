@@ -53,7 +53,7 @@ pub async fn print_logs(cluster: &Cluster, options: &LogOptions) -> Result<ExitC
     if let Some(step) = options.step.as_deref().filter(|_| options.attempt.is_none()) {
         check_step(&cluster.resolve_run(run.clone()).await.unwrap_or_else(|_| run.clone()).spec, step)?;
     }
-    let pods = run.status.as_ref().map(|status| running_pods(status, options)).unwrap_or_default();
+    let pods = run.status.as_ref().map_or_default(|status| running_pods(status, options));
     if options.follow && !is_finished(&run) {
         Box::pin(follow(cluster, &run, options)).await?;
     } else if options.failed || options.cycle.is_some() || options.attempt.is_some() || pods.is_empty() {

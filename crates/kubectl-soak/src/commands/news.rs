@@ -79,7 +79,7 @@ fn line(mark: &str, name: &str, text: &str) -> String {
 fn judge(status: &RunState, step: &StepStatus, is_repeated: bool) -> (&'static str, String) {
     let text = |name| if let Some(OutputValue::Text(text)) = step.outputs.get(name) { Some(text) } else { None };
     let number = |name| step.outputs.get(name).and_then(OutputValue::as_number);
-    let peers = text(InjectStep::PEERS).map(|peers| format!("{peers}; ")).unwrap_or_default();
+    let peers = text(InjectStep::PEERS).map_or_default(|peers| format!("{peers}; "));
     let restarts = status.monitors().iter().flat_map(|monitor| &monitor.restarts);
     let mut restarts = restarts.filter(|it| step.started_at <= Some(it.at) && Some(it.at) <= step.finished_at);
     let recovery = number(InjectStep::LOAD_RECOVERY).or_else(|| number(InjectStep::TIME_TO_RECOVER));

@@ -36,7 +36,7 @@ pub(crate) fn format_comparison(rows: &[ComparisonReport]) -> String {
     let none = || "-".to_owned();
     let cells = |row: &ComparisonReport| {
         let value = |value: Option<f64>| value.map_or_else(none, |value| format::value(value, &row.unit));
-        let relative = row.relative.map(|share| format!(" ({})", format::signed_percent(share))).unwrap_or_default();
+        let relative = row.relative.map_or_default(|share| format!(" ({})", format::signed_percent(share)));
         vec![
             row.name.clone(),
             value(row.before),

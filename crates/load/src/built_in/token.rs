@@ -158,7 +158,7 @@ impl Token {
             }
         }
         if !status.is_success() {
-            return Err(format!("status {status}{}", answer.error.map(|it| format!(" ({it})")).unwrap_or_default()));
+            return Err(format!("status {status}{}", answer.error.map_or_default(|it| format!(" ({it})"))));
         }
         let token = answer.access_token.and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
         let lifetime = answer.expires_in.and_then(Seconds::duration).filter(|it| !it.is_zero());

@@ -124,7 +124,7 @@ pub(super) fn locate(
     if !is_path_segment(&namespace) {
         return Err("namespace must be a name in Kubernetes".into());
     }
-    let cluster_name = cluster.map(|name| status.roles.get(&name).cloned().unwrap_or(name)).unwrap_or_default();
+    let cluster_name = cluster.map_or_default(|name| status.roles.get(&name).cloned().unwrap_or(name));
     let cluster = clusters.get(&cluster_name).map_err(|failure| failure.message)?.clone();
     let client = cluster.clients.client(&identity.account()).map_err(|error| error.to_string())?;
     Ok(Place {

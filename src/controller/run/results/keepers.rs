@@ -66,7 +66,7 @@ impl Keepers {
     /// Returns the evidence of the selection with an index.
     pub fn kept(&self, index: usize) -> Kept {
         let known = self.0.lock();
-        known.as_ref().and_then(|it| it.keepers.get(index)?.as_ref()).map(Keeper::kept).unwrap_or_default()
+        known.as_ref().and_then(|it| it.keepers.get(index)?.as_ref()).map_or_default(Keeper::kept)
     }
 }
 

@@ -93,7 +93,7 @@ impl<'a> Injection<'a> {
 
     /// Returns the journal as it was first stored.
     pub(super) fn journal(&self) -> Vec<Entry<'a>> {
-        self.last_journaled().map(entries).unwrap_or_default()
+        self.last_journaled().map_or_default(entries)
     }
 }
 

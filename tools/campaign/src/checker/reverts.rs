@@ -49,7 +49,7 @@ fn check_finalizer(
     for entry in injection.journal() {
         let remains = match entry.revert_type() {
             "Fields" => {
-                let versions = objects.get(entry.uid()).map(Vec::as_slice).unwrap_or_default();
+                let versions = objects.get(entry.uid()).map_or_default(Vec::as_slice);
                 let now = versions.iter().rev().find(|version| version.revision() < released.revision());
                 now.filter(|version| !version.deleted).is_some_and(|version| {
                     entry.changes().any(|(path, _, after)| version.object.pointer(path) == after)

@@ -111,7 +111,7 @@ impl Replay<'_> {
     }
 
     fn live_steps(&self) -> Vec<StepKey> {
-        self.run.status.as_ref().map(RunState::live_steps).unwrap_or_default()
+        self.run.status.as_ref().map_or_default(RunState::live_steps)
     }
 
     /// Gives the steps that a decision has started their recorded times. Returns false if such a time is still to come.

@@ -110,7 +110,7 @@ mod tests {
         let needed: Vec<_> = call.captures_iter(&sources).collect();
         assert!(needed.iter().any(|found| &found[1] == "biome"));
         for found in needed {
-            let version = found.get(2).map(|it| format!("={}", it.as_str())).unwrap_or_default();
+            let version = found.get(2).map_or_default(|it| format!("={}", it.as_str()));
             assert!(workflow.contains(&format!(" {}{version}", &found[1])), "the workflow lacks {}", &found[0]);
         }
         let base_image = format!(" rust:{}-", env!("CARGO_PKG_RUST_VERSION"));

@@ -118,7 +118,7 @@ fn respond(cluster: &cluster::Running, request: &str) -> String {
         ["compact"] => cluster.compact_etcd(),
         _ => return format!("unknown request: {request}"),
     };
-    result.err().map(|error| format!("{error:#}").replace('\n', " ")).unwrap_or_default()
+    result.err().map_or_default(|error| format!("{error:#}").replace('\n', " "))
 }
 
 /// Builds the operator and copies it, so that later builds don't replace it.

@@ -43,7 +43,7 @@ impl FaultKind for StressFault {
             let message = "this fault needs the operator's image; the administrator can set it with --helper-image";
             InjectionError::permanent(Reason::DeniedByPolicy, message)
         })?;
-        let until = clock::now() + START_TIMEOUT + ctx.plan.map(|plan| plan.duration.as_chrono()).unwrap_or_default();
+        let until = clock::now() + START_TIMEOUT + ctx.plan.map_or_default(|plan| plan.duration.as_chrono());
         let mut entries = Vec::new();
         for (index, pod) in targets.iter().enumerate() {
             let target = object_client(ctx, pod).await?;

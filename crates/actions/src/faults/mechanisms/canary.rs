@@ -99,7 +99,7 @@ pub(super) fn evaluate(ctx: &FaultContext<'_>, object: &DynamicObject) -> EntryO
     if is_policy {
         return injected("");
     }
-    let duration = ctx.plan.map(|plan| plan.duration.as_chrono()).unwrap_or_default();
+    let duration = ctx.plan.map_or_default(|plan| plan.duration.as_chrono());
     evaluate_pod(object, ctx.deadline.is_some_and(|deadline| deadline - duration - RESERVE <= clock::now()))
 }
 

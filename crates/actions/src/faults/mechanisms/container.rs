@@ -55,7 +55,7 @@ pub(crate) fn name(ctx: &FaultContext<'_>, prefix: &str, index: usize) -> String
 
 /// Returns the arguments with which a program ends on time without the operator.
 pub(super) fn time_arguments(ctx: &FaultContext<'_>) -> [String; 6] {
-    let duration = ctx.plan.map(|plan| plan.duration.as_chrono()).unwrap_or_default();
+    let duration = ctx.plan.map_or_default(|plan| plan.duration.as_chrono());
     let not_after = clock::now() + START_TIMEOUT;
     let [not_after, until] = [not_after, ctx.deadline.unwrap_or(not_after + duration)]
         .map(|at| at.to_rfc3339_opts(SecondsFormat::Millis, true));

@@ -80,9 +80,8 @@ impl InspectorNames {
         pods.sort_by_cached_key(|pod| (self.of(pod).is_empty(), pod.creation_timestamp(), pod.name_any()));
         let mut counts = BTreeMap::<String, usize>::new();
         let mut rank = |pod: Pod| {
-            let count = counts
-                .entry(pod.owner_references().first().map(|owner| owner.uid.clone()).unwrap_or_default())
-                .or_default();
+            let count =
+                counts.entry(pod.owner_references().first().map_or_default(|owner| owner.uid.clone())).or_default();
             *count += 1;
             (if self.of(&pod).is_empty() { *count } else { 0 }, pod)
         };

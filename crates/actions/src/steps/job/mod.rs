@@ -261,7 +261,7 @@ fn evaluate_job(job: &Value, stopping: bool) -> StepObservation {
     let time = |value: &Value| value.as_str().and_then(|text| text.parse::<DateTime<Utc>>().ok());
     let status = &job["status"];
     let running_at = time(&status["startTime"]);
-    let conditions = status["conditions"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let conditions = status["conditions"].as_array().map_or_default(Vec::as_slice);
     let holds =
         |type_: &str| conditions.iter().find(|condition| condition["type"] == *type_ && condition["status"] == "True");
     if let Some(complete) = holds("Complete") {

@@ -236,7 +236,7 @@ pub(crate) fn add_env(container: &mut Value, env: &[(&'static str, String)]) {
     if !container.is_object() {
         return;
     }
-    let existing = container.get_mut("env").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
+    let existing = container.get_mut("env").and_then(Value::as_array_mut).map_or_default(std::mem::take);
     let mut all: Vec<Value> = env.iter().map(|(name, value)| json!({"name": name, "value": value})).collect();
     for mut entry in existing {
         if env.iter().any(|(name, _)| entry["name"] == *name) {

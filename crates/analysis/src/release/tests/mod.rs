@@ -19,7 +19,7 @@ fn add(period: &mut Operation, status: u16, milliseconds: f64, body: Option<&Val
     tally.record(Duration::from_secs_f64(milliseconds / 1e3), (status >= 500).then_some(&*name));
     tally.client_errors = (400..500).contains(&status).into();
     responses.statuses.extend((status < 500).then_some((name, 1)));
-    responses.shape = body.map(|body| Shape::read(body).0).unwrap_or_default();
+    responses.shape = body.map_or_default(|body| Shape::read(body).0);
     period.add(&tally, &responses, first);
 }
 

@@ -113,7 +113,7 @@ impl Recurrence {
             (None, None) => Occurrence::New,
         };
         let last_success = success.map(|index| &earlier[index]);
-        let mut changes = last_success.map(|success| InputChange::between(success, run)).unwrap_or_default();
+        let mut changes = last_success.map_or_default(|success| InputChange::between(success, run));
         let parameters: Vec<_> = changes.iter().filter(|change| change.kind == InputKind::Parameter).collect();
         let search = match parameters[..] {
             [parameter] => search_command(schedule, &parameter.name, since_success, run),

@@ -102,7 +102,7 @@ impl FaultFigures {
         const SHOWN: usize = 3;
         let shown = self.peers.chunks(SHOWN).next()?.join(", ");
         let more = if self.peers.len() > SHOWN { " and others" } else { "" };
-        let proxy = self.proxy.as_ref().map(|name| format!(" (connections of the proxy {name})")).unwrap_or_default();
+        let proxy = self.proxy.as_ref().map_or_default(|name| format!(" (connections of the proxy {name})"));
         Some(format!("{shown}{more}{proxy}"))
     }
 

@@ -122,7 +122,7 @@ impl World {
             return;
         }
         let replaces = self.status().history.pages.last().filter(|page| page.runs < 25).map(|page| page.name.clone());
-        let mut runs = replaces.as_ref().map(|name| self.pages[name].clone()).unwrap_or_default();
+        let mut runs = replaces.as_ref().map_or_default(|name| self.pages[name].clone());
         runs.push(name.clone());
         let run = RunRef { attempt: self.run(&name).attempt, name, uid, ..RunRef::default() };
         let page = HistoryPage {

@@ -170,7 +170,7 @@ struct Sample {
 impl Sample {
     /// Returns a text such as `4 of 5 runs fail`.
     fn describe(&self, trials: Trials) -> String {
-        let limit = self.limit.map(|limit| format!(" by cycle {limit}")).unwrap_or_default();
+        let limit = self.limit.map_or_default(|limit| format!(" by cycle {limit}"));
         format!("{} runs fail{limit}", share(trials))
     }
 }

@@ -120,7 +120,7 @@ impl Sentence<'_> {
             let others: Vec<&str> = self.others.iter().map(|it| it.phase.as_str()).collect();
             (format!("the phase {}", self.comparison.phase), others.join(" and "))
         });
-        let function = self.find_function().map(|it| format!(", mostly in {}", it.site())).unwrap_or_default();
+        let function = self.find_function().map_or_default(|it| format!(", mostly in {}", it.site()));
         format!(
             "{subject} {change} than {other} ({} against {}){function}",
             self.format(self.own),

@@ -206,7 +206,7 @@ impl Tracker {
         self.empty.record(millis, 0.0);
         while self.sites.len() > MAX_TRACKED {
             let smallest = self.sites.values().min_by(|one, other| one.track.last.total_cmp(&other.track.last));
-            let name = smallest.map(|site| site.name.clone()).unwrap_or_default();
+            let name = smallest.map_or_default(|site| site.name.clone());
             self.sites.remove(&name);
         }
     }

@@ -105,7 +105,7 @@ async fn check_deployment(cluster: &Cluster, operator: &Deployment) -> Result<Fi
     let title = format!("Deployment {namespace}/{name}");
     if operator.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0) == 0 {
         let pods: Vec<Pod> = list(&Api::namespaced(cluster.client(), &namespace), OPERATOR).await.unwrap_or_default();
-        let cause = pods.iter().find_map(waiting_cause).map(|cause| format!(": {cause}")).unwrap_or_default();
+        let cause = pods.iter().find_map(waiting_cause).map_or_default(|cause| format!(": {cause}"));
         let fix = format!("Read `kubectl describe deployments,pods -n {namespace} -l {OPERATOR}`");
         return Ok(Finding::problem(format!("{title} has no ready pod{cause}"), fix));
     }

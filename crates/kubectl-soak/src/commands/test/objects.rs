@@ -83,7 +83,7 @@ impl<'a> Objects<'a> {
 
     async fn create_one(&self, manifest: &Value, dry_run: bool) -> Result<(), CliError> {
         let object: DynamicObject = serde_json::from_value(manifest.clone())?;
-        let (api_version, kind) = object.types.clone().map(|it| (it.api_version, it.kind)).unwrap_or_default();
+        let (api_version, kind) = object.types.clone().map_or_default(|it| (it.api_version, it.kind));
         let (group, version) = api_version.split_once('/').unwrap_or(("", &api_version));
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, &kind));
         let parameters = PostParams { dry_run, field_manager: Some("kubectl-soak".into()) };

@@ -63,7 +63,7 @@ impl Transcript {
         let section = status.current_section.as_ref().filter(|_| status.termination.is_none());
         let section = section.map(|section| CycleRecord::from_status(&run, section, &logs, &environment));
         let summary = SummaryRecord::from_status(run, status);
-        let parts = section.map(|it| parts::find(&summary, &[&it], &status.findings)).unwrap_or_default();
+        let parts = section.map_or_default(|it| parts::find(&summary, &[&it], &status.findings));
         let mut lines = self.add_parts(&parts, now);
         for delay in delays {
             if self.delays.len() < MAX_DELAYS && self.delays.insert(text::pattern(delay)) {

@@ -35,7 +35,7 @@ use soak_api::{
 pub(crate) fn analyze(run: &RunRecords, baseline: Option<&RunRecords>) -> Report {
     let all = series::series(&run.cycles);
     let cycles = run.counts();
-    let before = baseline.map(|records| series::series(&records.cycles)).unwrap_or_default();
+    let before = baseline.map_or_default(|records| series::series(&records.cycles));
     let significance = statistics::significance(run, baseline.is_some());
     let samples = run.summary.as_ref().map_or(&[][..], |summary| &summary.monitors);
     let mut report = Report {

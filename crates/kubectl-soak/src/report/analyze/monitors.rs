@@ -49,7 +49,7 @@ pub(crate) fn describe_monitors(
         monitor: monitor.name.clone(),
         series: series.to_owned(),
         unit: unit(monitor, checks).to_owned(),
-        drift: drifts.next().as_ref().map(describe_drift).unwrap_or_default(),
+        drift: drifts.next().as_ref().map_or_default(describe_drift),
     })
     .collect()
 }

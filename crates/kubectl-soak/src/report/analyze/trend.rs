@@ -134,7 +134,7 @@ fn describe_metric(name: String, runs: &[Point<'_>], significance: f64) -> Trend
         });
     }
     TrendReport {
-        unit: runs.last().map(|point| point.unit).unwrap_or_default().to_owned(),
+        unit: runs.last().map_or_default(|point| point.unit).to_owned(),
         positions: runs.iter().map(|point| point.position).collect(),
         runs: values.len(),
         values,

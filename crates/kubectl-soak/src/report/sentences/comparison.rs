@@ -39,7 +39,7 @@ pub fn is_tail(row: &ComparisonReport) -> bool {
 /// Describes how a metric differs from the run `baseline`. Returns `None` if it has not changed.
 pub fn describe_change(row: &ComparisonReport, baseline: &str) -> Option<String> {
     let (before, shift) = row.mean_before.zip(row.shift).filter(|_| has_changed(row))?;
-    let relative = row.relative.map(|share| format!(" ({})", signed_percent(share))).unwrap_or_default();
+    let relative = row.relative.map_or_default(|share| format!(" ({})", signed_percent(share)));
     let [before, after] = [before, before + shift.value].map(|mean| value(mean, &row.unit));
     let tail = if is_tail(row) { " The tail changed, and the median did not." } else { "" };
     Some(format!(

@@ -7,7 +7,7 @@ use soak_findings::words::{describe_usage, time_to_limit};
 
 /// Returns the end of a sentence with the part of the run in which a drift was measured. It is empty for the whole run.
 fn period(drift: &DriftReport) -> String {
-    drift.hours.map(|hours| format!(" over the last {}", duration(hours * 3_600.0))).unwrap_or_default()
+    drift.hours.map_or_default(|hours| format!(" over the last {}", duration(hours * 3_600.0)))
 }
 
 /// Describes the growth of memory or disk usage: `Memory of pod shop-0 grows by 48 MiB per hour (40 MiB to 56 MiB), reaches its limit of 1
@@ -44,7 +44,7 @@ pub fn describe_drift(drift: &DriftReport, unit: &str) -> Option<String> {
         ));
     }
     let period = if drift.hours.is_some() { period(drift) } else { " over the run".into() };
-    let growth = drift.growth.map(|share| format!(", {}", signed_percent(share))).unwrap_or_default();
+    let growth = drift.growth.map_or_default(|share| format!(", {}", signed_percent(share)));
     Some(format!("{verb} by {} per hour ({}){growth}{period}", value(slope.value.abs(), unit), interval(&slope, unit)))
 }
 

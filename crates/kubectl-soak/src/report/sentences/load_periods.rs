@@ -55,7 +55,7 @@ const fn label(statistic: Statistic) -> &'static str {
 
 fn describe_period(subject: &str, period: &BadPeriod, unit: &str, fault: Option<String>) -> String {
     let [worst, usual] = [period.worst, period.usual].map(|value| format::value(value, unit));
-    let fault = fault.map(|fault| format!(", during the fault {fault}")).unwrap_or_default();
+    let fault = fault.map_or_default(|fault| format!(", during the fault {fault}"));
     let others = Some(period.others as u64).filter(|others| *others > 0);
     let others = others.map(|others| format!(" The run has {}.", format::counted(others, "other such period")));
     let time = soak_api::format::time_range(period.time);

@@ -42,7 +42,7 @@ pub(crate) fn notes(report: &Report) -> Vec<String> {
                 fault.worst.step,
                 format::counted(fault.failed_requests, "request"),
                 share.unwrap_or_default(),
-                seconds.map(|it| format!("{and} for up to {}", format::duration(it))).unwrap_or_default()
+                seconds.map_or_default(|it| format!("{and} for up to {}", format::duration(it)))
             )
         }));
     }

@@ -125,7 +125,7 @@ fn changes(report: &Report, baseline: &BaselineReport) -> Vec<String> {
         (count > 0).then(|| format!("{count} {what}"))
     });
     let parts = Some(parts.collect::<Vec<_>>().join(", ")).filter(|it| !it.is_empty());
-    let parts = parts.map(|it| format!(": {it}")).unwrap_or_default();
+    let parts = parts.map_or_default(|it| format!(": {it}"));
     let outliers = baseline.metrics.iter().filter_map(comparison::describe_outlier).take(MAX_NOTES);
     [format!("No metric is proven to differ from {}{parts}.", baseline.run.name)].into_iter().chain(outliers).collect()
 }

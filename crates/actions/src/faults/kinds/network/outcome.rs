@@ -65,7 +65,7 @@ async fn explain(
     {
         let before = hosts(entry.revert.network_arguments().unwrap_or_default());
         if let Ok(now) = current_hosts(ctx, fault, target).await {
-            let service = fault.peer_service.as_ref().map(|it| format!(" of Service {}", it.name)).unwrap_or_default();
+            let service = fault.peer_service.as_ref().map_or_default(|it| format!(" of Service {}", it.name));
             figures.replaced_peer = find_replaced(&before, &now, figures).map(|it| format!("{}{service}", it.address));
         }
     }

@@ -115,7 +115,7 @@ impl Evaluation<'_> {
 
     pub(super) fn title(&self) -> String {
         let CheckPlan { per, statistic, .. } = self.check;
-        let per = per.as_ref().map(|per| format!(" to {}", per.name)).unwrap_or_default();
+        let per = per.as_ref().map_or_default(|per| format!(" to {}", per.name));
         format!("{} of {}{per}", statistic.title(), self.check.quantity())
     }
 

@@ -55,7 +55,7 @@ fn conclude_after(minutes: f64, fields: &Value, inspections: &[Inspection]) -> C
     let (monitor, stored) =
         (monitor(fields), MonitorStatus { inspections: inspections.to_vec(), ..MonitorStatus::default() });
     let result = conclude(&Measured::new(&monitor, &stored, None).unwrap(), &[load()], &run);
-    let next_step = soak_findings::describe_next_step(&result).map(|fix| format!("; {fix}")).unwrap_or_default();
+    let next_step = soak_findings::describe_next_step(&result).map_or_default(|fix| format!("; {fix}"));
     CheckStatus { message: format!("{}{next_step}", result.status.message), ..result.status }
 }
 

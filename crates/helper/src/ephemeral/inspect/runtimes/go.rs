@@ -135,7 +135,7 @@ fn parse<'a>(profile: Vec<u8>, sample_type: &str, ignore: &'a [String]) -> io::R
         // A goroutine of the library is known by the function that it runs, and memory by the one that has allocated it.
         let mut library = frames.iter().filter(|frame| !frame.function.starts_with("runtime."));
         let library = if sample_type == "goroutine" { library.next_back() } else { library.next() };
-        let name = own.or(library).or(frames.first()).map(site_name).unwrap_or_default();
+        let name = own.or(library).or(frames.first()).map_or_default(site_name);
         snapshot.add_stack(&name, own.is_none(), value as f64, frames);
     };
     soak_pprof::read(profile, sample_type, add).map_err(io::Error::other)?;

@@ -15,7 +15,7 @@ const THREADS: [(&str, Runtime); 3] =
 const MAX_THREADS: usize = 64;
 
 pub(super) fn is_launcher(process: &Process) -> bool {
-    let command = fs::read(process.path("cmdline")).map(soak_api::limits::text).unwrap_or_default();
+    let command = fs::read(process.path("cmdline")).map_or_default(soak_api::limits::text);
     let mut programs =
         command.split(['\0', ' ']).take(2).filter_map(|word| word.rsplit('/').next()?.split(['.', '-']).next());
     programs.any(|program| LAUNCHERS.contains(&program))

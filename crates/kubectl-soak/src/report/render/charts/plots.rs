@@ -43,7 +43,7 @@ pub(crate) fn draw_series(
     before: Option<&CycleSeries>,
     limits: &[Limit],
 ) -> String {
-    let old = before.map(CycleSeries::sorted).unwrap_or_default();
+    let old = before.map_or_default(CycleSeries::sorted);
     let band = percentile(&old, 0.05).zip(percentile(&old, 0.95));
     let unknown = series.unknown.iter().step_by(series.unknown.len() / MAX_POINTS + 1).copied();
     let cycles = series.cycles.iter().copied().chain(unknown.clone().map(|(cycle, _)| cycle));

@@ -107,7 +107,7 @@ impl<'a> Nights<'a> {
     /// Returns the inputs in which a run differs from the previous one that has started.
     fn changes(self, index: usize) -> Vec<InputChange> {
         let previous = self.entries[..index].iter().rfind(|entry| entry.environment.is_some());
-        previous.map(|previous| InputChange::between(previous, &self.entries[index])).unwrap_or_default()
+        previous.map_or_default(|previous| InputChange::between(previous, &self.entries[index]))
     }
 
     /// Returns the runs with each finding, the latest first.

@@ -46,7 +46,7 @@ pub fn render(report: &Report, run: &RunRecords, baseline: Option<&RunRecords>) 
     environment.add_template("inspections.html", include_str!("inspections.html.j2"))?;
     environment.add_template("functions.html", include_str!("functions.html.j2"))?;
     environment.add_filter("breakable", add_line_breaks);
-    let (all, before) = (series(&run.cycles), baseline.map(|records| series(&records.cycles)).unwrap_or_default());
+    let (all, before) = (series(&run.cycles), baseline.map_or_default(|records| series(&records.cycles)));
     let plots = plots::Plots::new(report, run, &all, &before);
     let names = phase_names(&run.cycles);
     // A browser computes the digest after it has changed the line breaks.

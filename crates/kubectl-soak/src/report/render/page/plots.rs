@@ -96,7 +96,7 @@ impl<'a> Plots<'a> {
         }
         if let Some(leak) = &evidence.leak {
             let subject = evidence.subject.as_ref().zip(leak.resource.as_ref());
-            return subject.map(|(pod, resource)| self.draw_resource(check, pod, resource, None)).unwrap_or_default();
+            return subject.map_or_default(|(pod, resource)| self.draw_resource(check, pod, resource, None));
         }
         let charts = [Self::draw_load, Self::draw_samples];
         // These charts show all samples, so their threshold would be wrong for a part of the time.

@@ -122,7 +122,7 @@ impl Origin {
         let [mut cycles, mut phases, mut faults, mut alerts, mut pods] = [const { Vec::new() }; 5];
         let has_failed_check = report.checks.iter().any(|check| check.status.outcome == Outcome::Failed);
         for section in run.sections() {
-            let reason = section.failure.as_ref().map(|it| format!(": {}", it.message)).unwrap_or_default();
+            let reason = section.failure.as_ref().map_or_default(|it| format!(": {}", it.message));
             let title = section_title(section);
             // A check judges the whole run, so a green cycle would contradict it.
             let (own, description) = if section.outcome == Outcome::Succeeded && has_failed_check {

@@ -59,7 +59,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
         return false;
     }
     let section = status.current_section.as_ref();
-    let steps = section.map(|section| faults::find_steps(plan, section)).unwrap_or_default();
+    let steps = section.map_or_default(|section| faults::find_steps(plan, section));
     let monitors = status.alerts.iter_mut().flat_map(|alerts| &mut alerts.monitors);
     let mut are_certain = false;
     for stored in monitors.filter(|it| it.residues.is_some() || !steps.is_empty()) {
