@@ -74,7 +74,7 @@ fn find_host(value: &str) -> Option<&str> {
     let rest = value.split_once("://").map_or(value, |(_, rest)| rest);
     let host = rest.rsplit('@').next()?.split([':', '/', '?', ',', ';']).next()?.trim_end_matches('.');
     let is_name = host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '.'));
-    Some(host).filter(|_| is_name && host.starts_with(|c: char| c.is_ascii_alphabetic()))
+    (is_name && host.starts_with(|c: char| c.is_ascii_alphabetic())).then_some(host)
 }
 
 fn find_peer(workload: &Workload, host: &str) -> Option<Peer> {

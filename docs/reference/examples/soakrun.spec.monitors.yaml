@@ -7,6 +7,7 @@ monitors:
       selector: {matchLabels: {app: shop}}
       owner: {kind: Deployment, name: shop}
       policy: FailCycle                          # of the default alerts
+      sameBuilds: true
   - name: usage
     cluster: primary
     interval: 1m
@@ -26,6 +27,7 @@ monitors:
       container: web
       forceCollections: true
       profileCpu: true
+      onlyMemory: false
       image: registry.example/shop:1.43
       pprofPort: 6060
       gauges: {port: 8080, path: /metrics, names: [shop_open_carts]}
@@ -73,6 +75,7 @@ monitors:
       selector: {matchLabels: {app: shop}}
       owner: {kind: Deployment, name: shop}
       container: web
+      otherContainers: [proxy]
       patterns: ['^panic:', DATA RACE]
       ignore: [recovered]
       # outside: {phase: outage}                 # or phases: [outage, switch], or injection: stall

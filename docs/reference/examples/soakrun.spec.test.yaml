@@ -33,6 +33,7 @@ test:
   noSignals: true
   ignore: [heap]
   ignoreLog: ["^Traceback"]
+  allowMovingTags: true
   failFast: true
   failOnWarnings: true
   strict: true

@@ -75,6 +75,7 @@ spec:
       faultPolicy: Adaptive
       onNotRecovered:
         replacePodsOf: {apiVersion: apps/v1, kind: Deployment, name: shop, namespace: shop}
+        strategy: Careful                        # the only one
       steps:
         - name: stall
           inject:

@@ -126,7 +126,7 @@ impl SearchMachine<'_> {
         self.status.progress = format!("{finished}/{}", self.search.spec.max_runs);
         let Analysis { answer, sentence, next } =
             answers::analyze(question, &self.status, self.search.spec.confidence());
-        self.status.answer = Some(answer).filter(|_| finished > 0);
+        self.status.answer = (finished > 0).then_some(answer);
         if finished < self.status.runs.len() {
             return self.follow_runs(question, interruption);
         }

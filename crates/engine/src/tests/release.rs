@@ -81,6 +81,7 @@ fn run(release: Value, edit: Edit, pods: Pods) -> RunState {
                 ..SubjectEvaluation::default()
             };
             observation.update(now, Ok(Vec::from_iter(has_match.then_some(line))), true);
+            observation.has_subjects = Some(true);
             observation.read_at = Some(now);
             let (image, digest) = pods.images[period];
             let pod = |index| PodImage {

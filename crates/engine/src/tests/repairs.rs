@@ -175,7 +175,7 @@ impl Shop {
                 steps.retain(|step| !step.name.ends_with("/pause") && !step.name.ends_with("/resume"));
                 steps[0].outputs.remove(soak_api::spec::step::InjectStep::DIAGNOSIS);
                 self.world.crash();
-                self.world.reconcile();
+                self.world.restarted_at = Some(self.world.now);
             }
             self.world.now += TimeDelta::seconds(1);
             if self.world.status().phase.is_final() {

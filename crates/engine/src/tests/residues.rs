@@ -130,6 +130,7 @@ impl Shop {
                 .entry(monitor.name.clone())
                 .or_insert_with(|| MonitorObservation::new(&monitor, now));
             observation.update(now, Ok(Vec::new()), true);
+            observation.has_subjects = Some(true);
             observation.read_at = Some(now);
             if monitor.finds_leaks() {
                 let readings = Arc::new(self.readings.clone());

@@ -48,7 +48,7 @@ fn repair_is_careful_and_announced_and_kill_respects_budget() {
 #[test]
 fn only_tag_that_is_pulled_again_gets_warning() {
     for (image, policy, warns) in
-        [("a:latest", "Always", true), ("a:latest", "IfNotPresent", false), ("a@sha256:1", "Always", false)]
+        [("a:1", "Always", true), ("a:latest", "IfNotPresent", false), ("a@sha256:1", "Always", false)]
     {
         let mut workload = shop();
         let container = &mut workload.pods.template.spec.as_mut().unwrap().containers[0];
@@ -125,7 +125,7 @@ fn application_behind_nginx_is_inspected_and_nginx_is_named() {
 }
 
 #[test]
-fn parameters_fill_paths_and_missing_one_gets_warning() {
+fn parameters_fill_paths_and_missing_one_in_query_gets_warning() {
     let load = |path: &str, parameters: &[(&str, &str)]| {
         let parameters = parameters.iter().flat_map(|(name, value)| values(&format!("{name}={value}"))).collect();
         let (run, hints) = generate(&shop(), &TestOptions { parameters, ..test_of(&[path]) });
@@ -137,9 +137,9 @@ fn parameters_fill_paths_and_missing_one_gets_warning() {
     assert!(!hints.contains("braces") && hints.contains("GET /items/{id}"), "{hints}");
     assert_eq!(load("/{shop}/items/{id:int}", &[("shop", "a b"), ("id", "7")]).0, "/a%20b/items/7");
     assert_eq!(load("/items/{n}", &[("n", "1"), ("n", "2")]).1["values"], json!(["1", "2"]));
-    assert!(load("/items/{id}", &[]).2.contains("--parameter id=1..100"));
+    assert!(load("/items?id={id}", &[]).2.contains("--parameter id=1..100"));
     assert!(!load("/items/{n}?filter={\"a\":1}", &[]).2.contains("braces"));
-    let unused = TestOptions { parameters: values("size=1"), ..test_of(&["/items/{id}"]) };
+    let unused = TestOptions { parameters: values("size=1"), ..test_of(&["/items/{n}"]) };
     assert!(refusal(&shop(), &unused).contains("no path has {size}"));
 }
 

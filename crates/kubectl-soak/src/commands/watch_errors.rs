@@ -68,7 +68,7 @@ fn has_expired(error: &watcher::Error) -> bool {
             _ => false,
         },
         WatchError(status) => status.code == 401,
-        _ => false,
+        watcher::Error::NoResourceVersion => false,
     }
 }
 

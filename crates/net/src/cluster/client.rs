@@ -532,8 +532,10 @@ mod tests {
     async fn object_name_does_not_turn_request_into_watch() {
         let inner = client(|_| async { Ok(Response::new(Body::from(vec![b'\n'; MAX_RESPONSE + 1]))) });
         let limited = LimitedService { inner, deadline: CALL_DEADLINE, remote: false };
-        let pods: Api<Pod> = Api::namespaced(Client::new(limited, "default"), "team");
-        let error = pods.get("noisy/log?follow=true&watch=true").await.unwrap_err();
+        let client = Client::new(limited, "default");
+        let request = Request::get("/api/v1/namespaces/team/pods/noisy/log?follow=true&watch=true").body(Vec::new());
+        let error = client.request::<Pod>(request.unwrap()).await.unwrap_err();
+        let pods: Api<Pod> = Api::namespaced(client, "team");
         assert!(limits::is_too_large(&error), "{error:?}");
         assert!(pods.watch(&WatchParams::default(), "0").await.is_ok(), "watches have no limit");
     }

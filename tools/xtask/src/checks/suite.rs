@@ -171,6 +171,7 @@ fn all(options: &Options) -> Result<()> {
     summary.run("unit tests", || unit(skipped));
     summary.run("generated files", || generate::generate(true));
     summary.run("Go programs", || programs.join().map_err(|_| anyhow!("the build panicked"))?.map(drop));
+    summary.run("inspector of Node.js", with_node);
     summary.run("secrets and scripts", audit::files);
     summary.run("manifests", || manifests(None));
     summary.run("accuracy of loads", bench::check_load_accuracy);
@@ -260,6 +261,13 @@ fn lint() -> Result<()> {
 fn unit(arguments: &[&str]) -> Result<()> {
     let command = ["test", "--workspace", "--no-fail-fast", "--lib", "--bins", "--"];
     workspace::run("cargo", &[&command, arguments].concat(), &[])
+}
+
+/// Runs the unit tests of the inspector that need Node.js.
+fn with_node() -> Result<()> {
+    let node = text(&leaks::images::node_program()?);
+    let arguments = ["test", "--workspace", "--lib", "--", "--ignored", "runtimes::node::"];
+    workspace::run("cargo", &arguments, &[("SOAK_TEST_NODE", &node)])
 }
 
 fn manifests(filter: Option<&str>) -> Result<()> {

@@ -191,8 +191,7 @@ mod tests {
 
     #[tokio::test]
     async fn claim_of_unknown_capacity_is_refused() {
-        let failure =
-            |code: u16, reason: &str| json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason});
+        let failure = |code: u16, reason: &str| json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": "User \"a\" cannot get it"});
         for (response, expected) in [
             (failure(403, "Forbidden"), "get persistentvolumeclaims"),
             (failure(404, "NotFound"), "failed to check"),

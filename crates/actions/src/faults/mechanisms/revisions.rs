@@ -215,7 +215,7 @@ mod tests {
     async fn revert_that_can_not_delete_revision_succeeds_and_says_so() {
         for kind in ["Deployment", "StatefulSet", "DaemonSet"] {
             let (seen, _) =
-                clean(kind, json!({"kind": "Status", "status": "Failure", "code": 403, "reason": "Forbidden"})).await;
+                clean(kind, json!({"kind": "Status", "status": "Failure", "code": 403, "reason": "Forbidden", "message": "User \"a\" cannot list it"})).await;
             assert!(
                 matches!(&seen, EntryObservation::Reverted { message } if message.contains("--to-revision")),
                 "{seen:?}"

@@ -17,15 +17,14 @@ fn run_with(monitor: Value) -> World {
 
 /// Returns the final phase of a run in which a pod has a symptom for some seconds.
 fn finish(mut world: World, symptom: &str, seconds: Range<i64>) -> RunPhase {
+    let kill = soak_api::StepKey { step: "kill".into(), ..world.status().live_steps().remove(0) };
     for second in 1..340 {
         let mut pod = json!({"ready": true, "ended": false, "oomKilled": false, "crashLoop": false, "restarted": false, "matches": 0});
         if seconds.contains(&second) {
             pod[symptom] = if symptom == "matches" { json!(1) } else { json!(true) };
         }
         world.now = at(second);
-        for key in world.status().live_steps().into_iter().filter(|key| key.step == "kill") {
-            world.report_fault(key, at(100)..at(110), json!({}));
-        }
+        world.report_fault(kill.clone(), at(100)..at(110), json!({}));
         let subjects = vec![Subject { name: "shop-0".into(), sample: Some(0.0), value: pod }];
         let result = evaluate(&world.plan().monitors[0], &Scope::new(), subjects);
         world.monitors.values_mut().for_each(|monitor| monitor.read_at = Some(at(second)));

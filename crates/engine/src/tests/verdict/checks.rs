@@ -413,6 +413,24 @@ fn fault_does_not_explain_abort() {
 }
 
 #[test]
+fn success_rate_needs_result_in_half_of_cycles_that_ran_steps() {
+    let kill = json!({"name": "kill", "inject": {"template": {"target": {"selector": {}}, "podKill": {}}}});
+    for (when, with_effect, phase) in [
+        ("true", 1, RunPhase::Inconclusive),
+        ("true", 4, RunPhase::Inconclusive),
+        ("true", 5, RunPhase::Succeeded),
+        ("cycle.number == 1", 1, RunPhase::Succeeded),
+    ] {
+        let phases = json!([{"name": "work", "when": when, "steps": [kill]}]);
+        let world = World::new(json!({"cycles": 10, "phases": phases, "criteria": {"minSuccessRate": "0.95"}}));
+        let status = execute_with(world, |cycle, _| {
+            returning(json!({"injectedAt": "2027-01-15T08:00:00Z", "hadEffect": cycle <= with_effect}))
+        });
+        assert_eq!((status.phase, status.cycles.succeeded), (phase, with_effect), "{}", status.message);
+    }
+}
+
+#[test]
 fn faults_explain_failures_and_need_their_effect() {
     let fault = json!({"name": "kill", "inject": {"template": {"target": {"name": "web"}, "podKill": {}}}});
     let steps = spec_with_steps(json!([fault, {"name": "call", "http": {"url": "http://shop"}}]));

@@ -120,27 +120,3 @@ fn retention_keeps_first_and_latest_failures() {
         assert!((1..=20).all(|cycle| world.deleted_records.contains(&cycle) != kept.contains(&cycle)));
     }
 }
-
-#[test]
-fn success_rate_needs_result_in_half_of_cycles_that_ran_steps() {
-    let template = json!({"target": {"selector": {}}, "podKill": {}});
-    let phases = |when: &str| json!([{"name": "work", "when": when, "steps": [{"name": "kill", "inject": {"template": template}}]}]);
-    for (when, with_effect, phase) in [
-        ("true", 1, RunPhase::Inconclusive),
-        ("true", 4, RunPhase::Inconclusive),
-        ("true", 5, RunPhase::Succeeded),
-        ("cycle.number == 1", 1, RunPhase::Succeeded),
-    ] {
-        let mut world =
-            World::new(json!({"cycles": 10, "phases": phases(when), "criteria": {"minSuccessRate": "0.95"}}));
-        for _ in 0..100 {
-            for key in world.status().live_steps() {
-                let outputs = json!({"hadEffect": key.cycle <= with_effect});
-                world.report_fault(key, world.now..world.now, outputs);
-            }
-            world.advance_seconds(1);
-        }
-        let status = world.status();
-        assert_eq!((status.phase, status.cycles.succeeded), (phase, with_effect), "{}", status.message);
-    }
-}

@@ -88,6 +88,11 @@ pub fn servers() -> Result<PathBuf> {
     image::build(&spec)
 }
 
+/// Returns the path of Node.js.
+pub fn node_program() -> Result<PathBuf> {
+    tools::install_from_conda("nodejs", NODE_VERSION, "node")
+}
+
 /// Builds the image `localhost/leaks-java:1` with Tomcat and the example.
 pub fn java() -> Result<PathBuf> {
     tools::install(&[("/usr/bin/jlink", "default-jdk-headless")])?;
@@ -110,7 +115,7 @@ pub fn java() -> Result<PathBuf> {
 
 /// Builds the image `localhost/leaks-node:1` with npm and the example.
 pub fn node() -> Result<PathBuf> {
-    let program = tools::install_from_conda("nodejs", NODE_VERSION, "node")?;
+    let program = node_program()?;
     let prefix = program.ancestors().nth(2).context("Node.js has no directory")?;
     let (npm, shop) = (prefix.join("lib/node_modules/npm"), output("node")?);
     for file in ["package.json", "server.js"] {

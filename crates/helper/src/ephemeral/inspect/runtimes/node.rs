@@ -338,7 +338,7 @@ mod tests {
 
     impl Node {
         fn start(arguments: &[&str], node_options: &str) -> Self {
-            let mut command = Command::new("node");
+            let mut command = Command::new(std::env::var_os("SOAK_TEST_NODE").expect("cargo xtask test sets it"));
             command.args(arguments).args(["-e", "console.log(); setTimeout(() => {}, 120000)"]);
             let mut child = command.env("NODE_OPTIONS", node_options).stdout(Stdio::piped()).spawn().unwrap();
             BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();
