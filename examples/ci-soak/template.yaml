@@ -1,4 +1,4 @@
-# Repeats the checks of a repository for hours or days. Each cycle is one iteration. See docs/examples/ci-soak.md.
+# Repeats the checks of a repository for hours or days. Each cycle is one iteration. See README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: ci-soak, namespace: ci-soak}

@@ -23,7 +23,7 @@ data:
             labels: {severity: warning}
             annotations:
               summary: "The database of {{ $labels.member }} grows by {{ $value | humanize1024 }}B a day, which is more than its quota"
-              runbook: docs/examples/raft-resilience.md#troubleshooting
+              runbook: examples/raft-resilience/README.md#troubleshooting
 ---
 apiVersion: apps/v1
 kind: Deployment

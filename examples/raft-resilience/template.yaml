@@ -1,5 +1,5 @@
 # Each cycle injects a fault while clients write and read. Afterwards, every acknowledged write must exist, and the history of the clients
-# must be linearizable. See docs/examples/raft-resilience.md.
+# must be linearizable. See README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: raft, namespace: raft-soak}

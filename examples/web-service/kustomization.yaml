@@ -1,4 +1,4 @@
-# The service, its database and its monitoring. Apply the directory templates/ separately. See docs/examples/web-service.md.
+# The service, its database and its monitoring. Apply the directory templates/ separately. See README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: web-service

@@ -1,4 +1,4 @@
-# Fires each alert with a switch of the service, and reads it from Alertmanager. See docs/examples/web-service.md.
+# Fires each alert with a switch of the service, and reads it from Alertmanager. See ../README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: alerts, namespace: web-service}

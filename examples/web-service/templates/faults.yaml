@@ -1,4 +1,4 @@
-# Injects five faults under load, while a client stores documents. See docs/examples/web-service.md.
+# Injects five faults under load, while a client stores documents. See ../README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: faults, namespace: web-service}

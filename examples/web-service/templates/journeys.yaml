@@ -1,4 +1,4 @@
-# Runs the tests of the service and the journeys in Chromium, while one WebSocket stays open. See docs/examples/web-service.md.
+# Runs the tests of the service and the journeys in Chromium, while one WebSocket stays open. See ../README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: journeys, namespace: web-service}

@@ -1,4 +1,4 @@
-# Validates the monitoring, and then judges the service under load. See docs/examples/web-service.md.
+# Validates the monitoring, and then judges the service under load. See ../README.md.
 #
 #   Profile   Users  New users per second  Cycles  Cycle
 #   ramp      100    10                    5       1m

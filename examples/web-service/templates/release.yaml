@@ -1,4 +1,4 @@
-# Releases a version through gates, a backup, a canary, the rollout and a smoke test. See docs/examples/web-service.md.
+# Releases a version through gates, a backup, a canary, the rollout and a smoke test. See ../README.md.
 apiVersion: soak.dev/v1alpha1
 kind: SoakTemplate
 metadata: {name: release, namespace: web-service}
