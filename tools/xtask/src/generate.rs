@@ -61,8 +61,8 @@ fn files() -> Result<Vec<(PathBuf, String)>> {
     if !output.status.success() {
         bail!("failed to generate files: {}", output.status);
     }
-    let chart = reference::chart(&workspace::read("charts/soak-operator/values.yaml")?)?;
-    let mut files = vec![(PathBuf::from("docs/reference/chart.md"), chart)];
+    reference::check_chart_comments(&workspace::read("charts/soak-operator/values.yaml")?)?;
+    let mut files = Vec::new();
     for name in ["alerts.yaml", "soak-nights.json", "soak-operator.json", "soak-run.json"] {
         let path = format!("dashboards/{name}");
         files.push((PathBuf::from(CHART_FILES).join(&path), workspace::read(&path)?));

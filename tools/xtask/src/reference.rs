@@ -1,4 +1,4 @@
-//! Reference pages of the custom resources and of the chart. The example `generate` of `kubectl-soak` prints the other generated pages.
+//! Reference pages of the custom resources, and the check of the comments in `values.yaml`. `soak-generate` prints the other generated pages.
 
 use std::{fmt::Write, fs};
 
@@ -114,25 +114,22 @@ fn described_path(path: &str) -> String {
     repeated.map_or_else(|| path.to_owned(), |(repeated, described)| path.replacen(repeated, described, 1))
 }
 
-/// Returns the page about the values of the chart. The comments in `values.yaml` are the descriptions.
+/// Checks the comments in `values.yaml`, which are the reference of the chart.
 ///
 /// # Errors
 ///
 /// Returns an error if a value has no comment.
-pub fn chart(text: &str) -> Result<String> {
+pub fn check_chart_comments(text: &str) -> Result<()> {
     let defaults: Value = serde_yaml_ng::from_str(text)?;
-    let mut page = "<!-- Generated from charts/soak-operator/values.yaml by `cargo xtask generate`. -->\n\n# Chart values\n\n\
-        Set these values with `helm install -f values.yaml`.\n[Install the operator](../how-to/install.md) describes the necessary ones.\n\n\
-        | Value | Default | Description |\n| --- | --- | --- |\n"
-        .to_owned();
-    let (mut path, mut comment): (Vec<(usize, &str)>, String) = Default::default();
+    let mut path: Vec<(usize, &str)> = Vec::new();
+    let mut follows_comment = false;
     for line in text.lines() {
         let content = line.trim_start();
-        if let Some(text) = content.strip_prefix('#') {
-            comment.push_str(text);
+        if let Some(comment) = content.strip_prefix('#') {
+            follows_comment |= !comment.is_empty();
             continue;
         }
-        let description = std::mem::take(&mut comment);
+        let has_comment = std::mem::take(&mut follows_comment);
         let Some((key, _)) = content.split_once(':') else { continue };
         let indentation = line.len() - content.len();
         path.retain(|(outer, _)| *outer < indentation);
@@ -141,15 +138,11 @@ pub fn chart(text: &str) -> Result<String> {
         // Lines within a list are parts of its default.
         let Some(default) = defaults.pointer(&format!("/{}", keys.join("/"))) else { continue };
         let is_group = default.as_object().is_some_and(|fields| !fields.is_empty());
-        if description.is_empty() && !is_group {
+        if !has_comment && !is_group {
             bail!("the value {} has no comment in values.yaml", keys.join("."));
         }
-        if !description.is_empty() {
-            let default = if is_group { String::new() } else { format!("`{default}`") };
-            let _ = writeln!(page, "| `{}` | {default} | {} |", keys.join("."), description.trim().replace('|', "\\|"));
-        }
     }
-    Ok(page)
+    Ok(())
 }
 
 /// Returns the path of the objects in a field, or `None` if the field contains no objects with known fields.
