@@ -13,12 +13,23 @@ const EXAMPLES: &str = "docs/reference/examples";
 /// Fields that all requests share. Only the section about loads describes their parts.
 const CONNECTION_FIELDS: [&str; 3] = ["auth", "tls", "valueFrom"];
 /// Objects that have the same fields as others, and the objects under which the reference describes them.
-const REPEATED: [(&str, &str); 5] = [
+const REPEATED: [(&str, &str); 6] = [
     ("spec.setup[]", "spec.phases[].steps[]"),
     ("spec.cleanup[]", "spec.phases[].steps[]"),
     ("spec.phases[].steps[].parallel[]", "spec.phases[].steps[]"),
     ("spec.phases[].steps[].load.", "spec.loads[]."),
     ("spec.alternatives[].", "spec."),
+    ("status.warnings[]", "status.findings[]"),
+];
+/// Objects in a status that scripts or guides read. Only `kubectl explain` describes the fields of the others.
+const STATUS_OBJECTS: [&str; 7] = [
+    "status.answer",
+    "status.answer.ratios[]",
+    "status.checks[]",
+    "status.conditions[]",
+    "status.findings[]",
+    "status.journal[]",
+    "status.plan",
 ];
 
 /// Returns the name and the text of the page for a CRD. Returns `None` for other objects.
@@ -57,6 +68,10 @@ impl Page<'_> {
             return Ok(());
         }
         let _ = write!(self.text, "\n## `{path}`\n\n");
+        if path == "status" {
+            let command = format!("kubectl explain {}.status.FIELD", self.kind);
+            let _ = write!(self.text, "To see the fields of an object that has no table here, use `{command}`.\n\n");
+        }
         if let Some(example) = &own_example {
             let _ = write!(self.text, "```yaml\n{example}```\n\n");
         }
@@ -78,7 +93,7 @@ impl Page<'_> {
             // An object without a schema, such as a manifest, can still have an example.
             let with_example = || Some(format!("{path}.{name}")).filter(|it| self.example(it).is_some());
             let inner = inner_path(path, name, field).or_else(with_example);
-            let described = inner.as_deref().map(described_path);
+            let described = inner.as_deref().map(described_path).filter(|it| has_section(it));
             let title = match &described {
                 Some(described) => format!("[`{name}`](#{})", anchor(described)),
                 None => format!("`{name}`"),
@@ -112,6 +127,11 @@ fn has_field(example: &str, name: &str) -> bool {
 fn described_path(path: &str) -> String {
     let repeated = REPEATED.iter().find(|(repeated, _)| path.starts_with(repeated));
     repeated.map_or_else(|| path.to_owned(), |(repeated, described)| path.replacen(repeated, described, 1))
+}
+
+/// Returns whether the reference has a section for an object.
+fn has_section(path: &str) -> bool {
+    path.starts_with("spec") || STATUS_OBJECTS.contains(&path)
 }
 
 /// Checks the comments in `values.yaml`, which are the reference of the chart.
