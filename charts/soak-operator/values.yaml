@@ -180,7 +180,7 @@ metrics:
     # Labels of the PrometheusRule, by which Prometheus selects it.
     labels: {}
     # Address of the page with the runbooks. The default is its path in the repository of the operator.
-    runbookURL: docs/runbooks.md
+    runbookURL: docs/troubleshooting.md
   dashboards:
     # Whether to create a ConfigMap for each Grafana dashboard.
     enabled: false

@@ -303,7 +303,8 @@ fn chart_installs_alerts_dashboards_and_tracing_only_on_request() {
     let values = "metrics.prometheusRule.enabled=true,metrics.prometheusRule.runbookURL=https://wiki.example/soak,\
         metrics.dashboards.enabled=true,tracing.endpoint=http://collector:4318";
     let objects = render("soak", &["--set", values]);
-    let rules = include_str!("../../dashboards/alerts.yaml").replace("docs/runbooks.md", "https://wiki.example/soak");
+    let rules =
+        include_str!("../../dashboards/alerts.yaml").replace("docs/troubleshooting.md", "https://wiki.example/soak");
     assert_eq!(one(&objects, "PrometheusRule")["spec"], serde_yaml_ng::from_str::<Value>(&rules).unwrap());
     let maps = objects.iter().filter(|object| object["metadata"]["labels"]["grafana_dashboard"] == "1");
     let dashboards = maps.flat_map(|map| map["data"].as_object().unwrap().values());

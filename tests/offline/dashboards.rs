@@ -81,8 +81,9 @@ fn alert_rules_use_exported_metrics() {
         check(rule["expr"].as_str().unwrap(), &exported);
         assert!(rule["annotations"]["action"].is_string(), "{} has no annotation `action`", rule["alert"]);
         let name = rule["alert"].as_str().unwrap();
-        assert_eq!(rule["annotations"]["runbook_url"], format!("docs/runbooks.md#{}", name.to_lowercase()));
-        assert!(include_str!("../../docs/runbooks.md").contains(&format!("\n## {name}\n")), "{name} has no runbook");
+        assert_eq!(rule["annotations"]["runbook_url"], format!("docs/troubleshooting.md#{}", name.to_lowercase()));
+        let runbooks = include_str!("../../docs/troubleshooting.md");
+        assert!(runbooks.contains(&format!("\n### {name}\n")), "{name} has no runbook");
         assert!(include_str!("alerts.yaml").contains(name), "{name} has no test");
     }
 }

@@ -14,7 +14,7 @@ metadata:
 {{- $rules := $.Files.Get "files/dashboards/alerts.yaml" | fromYaml }}
 {{- range $rules.groups }}
 {{- range .rules }}
-{{- $_ := set .annotations "runbook_url" (replace "docs/runbooks.md" $values.runbookURL .annotations.runbook_url) }}
+{{- $_ := set .annotations "runbook_url" (replace "docs/troubleshooting.md" $values.runbookURL .annotations.runbook_url) }}
 {{- end }}
 {{- end }}
 spec:
