@@ -146,7 +146,8 @@ fn kubectl_soak() -> Page {
 
 fn operator() -> Page {
     let command = Options::command();
-    let introduction = "All options take a value. The [chart](../../charts/soak-operator/values.yaml) sets most of them. To set others, use the environment variables in `extraEnv` of the chart.";
+    let introduction = "All options take a value. The [chart](../../charts/soak-operator/values.yaml) sets most of them. \
+        To set others, use the environment variables in `extraEnv` of the chart.";
     add_commands(
         options(Page::new("operator.md", "Options of the operator", introduction), &command),
         &command,

@@ -1,4 +1,5 @@
-//! Reference pages of the custom resources, and the check of the comments in `values.yaml`. `soak-generate` prints the other generated pages.
+//! Reference pages of the custom resources, and the check of the comments in `values.yaml`.
+//! `soak-generate` prints the other generated pages.
 
 use std::{fmt::Write, fs};
 
