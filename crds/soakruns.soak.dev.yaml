@@ -2231,7 +2231,7 @@ spec:
                     maxItems: 16
                     type: array
                   minSuccessRate:
-                    description: Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored. If unset, all cycles must succeed.
+                    description: Minimum share of successful cycles, such as `95%` or `"0.95"`. Inconclusive cycles are ignored, unless they are the majority. If unset, all cycles must succeed.
                     maxLength: 12
                     nullable: true
                     pattern: ^(0(\.[0-9]+)?|1(\.0+)?|([0-9]{1,2}(\.[0-9]+)?|100) ?%)$
@@ -4333,8 +4333,7 @@ spec:
                           - name
                           type: object
                         policy:
-                          default: Record
-                          description: 'Effect of the default alerts on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own `alerts`.'
+                          description: Effect of a firing alert on the run.
                           enum:
                           - Record
                           - FailCycle
@@ -4345,7 +4344,11 @@ spec:
                           - failCycle
                           - failRun
                           - abort
+                          nullable: true
                           type: string
+                        sameBuilds:
+                          description: Whether the run ends without a verdict if the tag of an image has moved, so that a container runs another build than at the start.
+                          type: boolean
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
                           properties:
@@ -4475,6 +4478,9 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        onlyMemory:
+                          description: Whether to check only `memory` and `heap`, as for a proxy that keeps many connections. Then a busy container is no spin either.
+                          type: boolean
                         owner:
                           description: Workload that the pods must also belong to. Defaults to any.
                           nullable: true
@@ -4575,6 +4581,13 @@ spec:
                           maxLength: 1024
                           nullable: true
                           type: string
+                        otherContainers:
+                          description: Names of more containers whose logs are read together with that of `container`.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 16
+                          type: array
                         outside:
                           description: Time whose lines never match, such as that of faults, and the 10 seconds after it.
                           nullable: true
@@ -4628,14 +4641,14 @@ spec:
                           minItems: 1
                           type: array
                         policy:
-                          default: Record
-                          description: 'Effect of the default alert on the run: `Record` (default), `FailCycle`, `FailRun` or `Abort`. Must be `Record` if the monitor has its own `alerts`.'
+                          description: Effect of a firing alert on the run.
                           enum:
                           - Record
                           - FailCycle
                           - FailRun
                           - Abort
                           - Invalidate
+                          nullable: true
                           type: string
                         selector:
                           description: Label selector for the pods. Defaults to all pods.
@@ -5155,7 +5168,7 @@ spec:
                       nullable: true
                       properties:
                         replacePodsOf:
-                          description: Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` deletes the pods that the `target` of the fault selects, and waits until this object is ready and the load has recovered.
+                          description: Workload of the fault's target pods, such as a Deployment. The step `NAME/replace` replaces the pods that the `target` of the fault selects, and waits until this object is ready and the load has recovered.
                           properties:
                             apiVersion:
                               description: API version of the object, such as `apps/v1`.
@@ -8736,7 +8749,7 @@ spec:
                     properties:
                       failed:
                         default: 50
-                        description: Number of records of failed and inconclusive cycles to keep, from 0 to 200. The oldest ones are deleted first. Defaults to 50.
+                        description: 'Number of records of failed and inconclusive cycles to keep, from 0 to 200: the first failures and the latest cycles. Defaults to 50.'
                         maximum: 200.0
                         minimum: 0.0
                         type: integer
@@ -10864,6 +10877,9 @@ spec:
                     maxLength: 80
                     nullable: true
                     type: string
+                  allowMovingTags:
+                    description: Whether the test may replace pods that pull a tag without a digit, such as latest. They then keep what the tag names at that time.
+                    type: boolean
                   basePath:
                     description: Start of the paths of all operations, such as /api/v1. Defaults to that in the OpenAPI spec.
                     maxLength: 2048
@@ -10896,7 +10912,7 @@ spec:
                   faults:
                     description: 'Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
                     items:
-                      maxLength: 40
+                      maxLength: 160
                       type: string
                     maxItems: 32
                     type: array
@@ -11565,12 +11581,16 @@ spec:
                     description: Service and port that get the load.
                     nullable: true
                     type: string
+                  blockedDrain:
+                    description: Reason why no drain can evict a pod of the workload.
+                    nullable: true
+                    type: string
                   command:
                     description: Call of `kubectl soak test` that has started the test.
                     nullable: true
                     type: string
                   container:
-                    description: Container that is inspected, and whose log is read.
+                    description: Container that is inspected in full.
                     nullable: true
                     type: string
                   digest:

@@ -3620,6 +3620,11 @@ spec:
                       format: date-time
                       nullable: true
                       type: string
+                    revision:
+                      description: Revision of a Deployment before the fault changed its pod template.
+                      minimum: 0.0
+                      nullable: true
+                      type: integer
                     state:
                       default: Planned
                       description: State of the fault on the target. In the states `Planned`, `Injected` and `LeftBehind`, the fault may exist.

@@ -17,7 +17,7 @@ fn run_with(monitor: Value) -> World {
 
 /// Returns the final phase of a run in which a pod has a symptom for some seconds.
 fn finish(mut world: World, symptom: &str, seconds: Range<i64>) -> RunPhase {
-    let kill = soak_api::StepKey { step: "kill".into(), ..world.status().live_steps().remove(0) };
+    let kill = soak_plan::StepKey { step: "kill".into(), ..world.status().live_steps().remove(0) };
     for second in 1..340 {
         let mut pod = json!({"ready": true, "ended": false, "oomKilled": false, "crashLoop": false, "restarted": false, "matches": 0});
         if seconds.contains(&second) {
