@@ -1,6 +1,6 @@
 //! Checks the digests that format 1 has stored.
 
-use soak_api::renames::is_earlier_digest;
+use soak_api::stored::is_earlier_digest;
 use soak_fixtures::release::Release;
 
 /// Tenants can replace the ConfigMap of a resolved spec.

@@ -21,7 +21,7 @@ pub mod outages;
 pub mod permission;
 mod reason;
 pub mod records;
-pub mod renames;
+pub mod stored;
 pub mod spec;
 pub mod status;
 pub mod test_switches;

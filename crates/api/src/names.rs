@@ -200,8 +200,6 @@ pub mod event {
         pub const INFRASTRUCTURE_ERROR: &str = "InfrastructureError";
         /// The operator ignores an object until it changes, because the object is invalid or too large.
         pub const INVALID_SPEC: &str = "InvalidSpec";
-        /// A new or changed spec has a [deprecated name](deprecated.md), which still works. The message has the new name.
-        pub const DEPRECATED_NAME: &str = "DeprecatedName";
         /// The operator can't parse the status of a run, injection, schedule, search or template. The message has the cause.
         pub const STATUS_UNREADABLE: &str = "StatusUnreadable";
     }

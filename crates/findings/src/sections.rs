@@ -11,7 +11,7 @@ use soak_api::{
     checkpoint::{Cause, SectionKind},
     findings::{Diagnosis, Fault, FaultBehavior, Finding, FindingKind, Incident, IncidentKind, RestartCause},
     records::{FaultCounts, MatchedLine},
-    renames::without_advice,
+    stored::without_advice,
 };
 
 /// Time before the end of a container in which a line can tell its reason.

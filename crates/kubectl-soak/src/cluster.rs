@@ -18,7 +18,7 @@ use soak_api::{
     FailureInjection, ObjectStore, RunState, SoakRun, SoakRunSpec, SoakSchedule,
     names::label,
     records::{CycleRecord, RunRef},
-    renames,
+    stored,
 };
 use soak_net::{
     cluster::{
@@ -104,7 +104,7 @@ struct StoredRun {
 
 impl From<StoredRun> for SoakRun {
     fn from(StoredRun { metadata, spec, status }: StoredRun) -> Self {
-        let spec = renames::parse(spec.clone()).ok().or_else(|| SoakRunSpec::salvage(spec)).unwrap_or_default();
+        let spec = stored::parse(spec.clone()).ok().or_else(|| SoakRunSpec::salvage(spec)).unwrap_or_default();
         Self { metadata, spec, status }
     }
 }

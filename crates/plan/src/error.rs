@@ -1,7 +1,7 @@
 //! Errors in specs, which all parsers share.
 
 use soak_api::{
-    renames::{self, Upgradable},
+    stored::{self, Upgradable},
     spec::fields::UnknownField,
 };
 use soak_expr::{ExprError, Reference};
@@ -31,7 +31,7 @@ impl PlanError {
     ///
     /// Returns the first field that has the wrong type or format.
     pub fn parse_spec<T: Upgradable>(spec: serde_json::Value) -> Result<T, Self> {
-        renames::parse(spec).map_err(|error| {
+        stored::parse(spec).map_err(|error| {
             let path =
                 if error.path().iter().len() == 0 { "spec".to_owned() } else { format!("spec.{}", error.path()) };
             Self::new(path, error.inner().to_string())

@@ -8,7 +8,6 @@
 
 pub(crate) mod backoff;
 mod caches;
-mod deprecations;
 mod error;
 pub(crate) mod events;
 mod failures;
@@ -190,7 +189,6 @@ impl<R: Reconciler> Driver<R> {
         let loaded = content::load(&reconciler.controller().client, object).await;
         let Some(object) = loaded.map_err(ReconcileError::Api)? else { return Ok(Action::AwaitChange) };
         let work = async {
-            deprecations::report(reconciler.controller(), &object);
             match reconciler.reconcile(&object, &cache).await {
                 Ok(action) => {
                     failures.clear();

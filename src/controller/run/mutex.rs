@@ -22,7 +22,7 @@ use crate::controller::run::context::RunContext;
 use soak_api::{
     SoakRun,
     names::{FINALIZER, label},
-    renames::table::MUTEX_LEASE_PREFIX,
+    stored::table::MUTEX_LEASE_PREFIX,
 };
 use soak_net::cluster::object::is_path_segment;
 use soak_plan::MutexObservation;

@@ -7,6 +7,7 @@
 
 pub(crate) mod content;
 pub(crate) mod metadata;
+mod old_names;
 mod raw_json;
 pub(crate) mod run;
 
@@ -26,7 +27,7 @@ use metadata::ReadMetadata;
 use raw_json::RawJson;
 use soak_api::{
     FailureInjection, FailureInjectionSpec, SoakSchedule, SoakSearch, SoakTemplate, limits,
-    renames::{self, Rename},
+    stored,
 };
 use soak_plan::PlanError;
 
@@ -98,6 +99,7 @@ impl<K: Watched> Cached<K> {
     ///
     /// Returns an error if the spec is too large, or if the object is older than the schema and doesn't match it.
     pub fn parse(&self) -> Result<K, PlanError> {
+        old_names::check_limits(&K::kind(&()), &self.spec)?;
         self.parse_with_spec(&self.spec)
     }
 
@@ -114,21 +116,11 @@ impl<K: Watched> Cached<K> {
         self.parse_with_spec(&format!("{{{}}}", short.join(",")))
     }
 
-    /// Returns the spec with today's names, and the old names in it. The spec is null if it is too large.
-    pub(crate) fn upgraded_spec(&self) -> (Value, Vec<Rename>) {
+    /// Returns the spec with today's names. It is null if it is too large.
+    pub(crate) fn upgraded_spec(&self) -> Value {
         let mut spec = limits::parse(&*self.spec).unwrap_or_default();
-        let renames = renames::upgrade_spec(&K::kind(&()), &mut spec);
-        (spec, renames)
-    }
-
-    /// Returns whether the status describes the current spec.
-    pub(crate) fn is_observed(&self) -> bool {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
-        struct Status {
-            observed_generation: Option<i64>,
-        }
-        serde_json::from_str(&self.status).is_ok_and(|it: Status| it.observed_generation == self.metadata.generation)
+        stored::upgrade_spec(&K::kind(&()), &mut spec);
+        spec
     }
 
     /// Parses the status.

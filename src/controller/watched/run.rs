@@ -16,7 +16,7 @@ use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::Rea
 use soak_api::{
     RunState, SoakRun, SoakRunSpec, SoakSchedule, SoakSearch,
     checkpoint::RunPhase,
-    renames::{self, Shape},
+    stored::{self, Shape},
     spec::soakschedule::History,
 };
 use soak_engine::schedule::RunObservation;
@@ -69,7 +69,7 @@ impl RawJson {
         let scalars = fields.into_iter().filter(|(_, value)| !value.0.starts_with(['{', '[']));
         let mut scalars = scalars.filter_map(|(name, value)| Some((name, value.0.parse::<Value>().ok()?))).collect();
         if let Some(shape) = shape {
-            renames::upgrade(shape, &mut scalars);
+            stored::upgrade(shape, &mut scalars);
         }
         serde_json::from_value(scalars).unwrap_or_default()
     }
@@ -95,8 +95,8 @@ impl ScheduledRun {
         // Only the checkpoint names the injections whose faults remain.
         let has_left_fault = phase.is_final()
             && soak_api::limits::parse::<RunState>(&*status.0).is_ok_and(|state| state.has_left_fault());
-        let spec = spec.read_upgraded_fields(renames::table::spec(&kind));
-        let status = status.read_upgraded_fields(renames::table::status(&kind));
+        let spec = spec.read_upgraded_fields(stored::table::spec(&kind));
+        let status = status.read_upgraded_fields(stored::table::status(&kind));
         let [requested, current] = [&spec, &status].map(|it| it.rerun_token.as_str().unwrap_or_default());
         Self {
             attempt: u32::deserialize(&status.attempt).unwrap_or_default(),
@@ -152,7 +152,7 @@ impl CachedRun {
     /// Returns an error if the status is unreadable, or if the spec is too large or has no service account.
     pub fn parse_or_salvage(&self) -> Result<SoakRun, PlanError> {
         self.parse().or_else(|error| {
-            let salvaged = self.parse_status().ok().zip(SoakRunSpec::salvage(self.upgraded_spec().0));
+            let salvaged = self.parse_status().ok().zip(SoakRunSpec::salvage(self.upgraded_spec()));
             let (status, spec) = salvaged.ok_or(error)?;
             Ok(SoakRun { metadata: self.metadata.clone(), spec, status })
         })
@@ -160,12 +160,12 @@ impl CachedRun {
 
     /// Returns the first field of the spec that doesn't parse.
     pub fn spec_error(&self) -> Option<PlanError> {
-        PlanError::parse_spec::<SoakRunSpec>(self.upgraded_spec().0).err()
+        PlanError::parse_spec::<SoakRunSpec>(self.upgraded_spec()).err()
     }
 
     /// Returns the names of the fields that the spec sets, see [`template::specified_fields`].
     pub fn spec_fields(&self) -> BTreeSet<String> {
-        template::specified_fields(&self.upgraded_spec().0)
+        template::specified_fields(&self.upgraded_spec())
     }
 
     pub const fn phase(&self) -> RunPhase {

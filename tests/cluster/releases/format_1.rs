@@ -33,9 +33,6 @@ async fn objects_of_format_1_work_after_upgrade() {
 
     let events = cluster.list("v1", "events").await;
     assert_eq!(events.iter().find(|it| it["reason"] == "StatusUnreadable"), None);
-    let is_warning = |it: &Value| it["reason"] == "DeprecatedName" && it["involvedObject"]["name"] == "pending";
-    let warning = events.into_iter().find(is_warning).unwrap();
-    assert!(warning["message"].as_str().unwrap().contains("`labelSelector` is deprecated; use `selector"), "{warning}");
 }
 
 /// Runs the plugin with the volume, and returns its output.
@@ -131,7 +128,14 @@ async fn check_active_runs(cluster: &ControlPlane) {
 }
 
 async fn check_rerun_and_schedule(cluster: &ControlPlane) {
-    cluster.namespace.patch_run("night-2", json!({"rerun": "third"})).await;
+    let refusal = cluster.plugin(&["rerun", "night-2"]);
+    assert!(String::from_utf8_lossy(&refusal.stderr).contains("was renamed; use"), "{refusal:?}");
+    let mut run = cluster.get(API, "soakruns", "night-2").await.unwrap();
+    soak_api::stored::upgrade_spec("SoakRun", &mut run["spec"]);
+    run["spec"]["rerunToken"] = "third".into();
+    let file = cluster.directory.join("night-2.json");
+    fs::write(&file, run.to_string()).unwrap();
+    cluster.kubectl(&["replace", "-f", file.to_str().unwrap()]);
     cluster.namespace.wait_until("night-2", "attempt 2", |run| json!(run.status)["attempt"] == 2).await;
     plugin(cluster, "trigger yearly --name night-4");
     for (name, attempt) in [("night-2", 2), ("night-4", 1)] {
@@ -149,25 +153,35 @@ async fn check_rerun_and_schedule(cluster: &ControlPlane) {
     .await;
 }
 
+/// Checks that new objects are refused with the names of format 1, and accepted with those that the plugin gives.
 async fn check_manifests(cluster: &ControlPlane, release: &Release) {
-    cluster.kubectl(&[
-        "apply",
-        "--dry-run=server",
-        "--validate=strict",
-        "-f",
-        release.path("manifests").to_str().unwrap(),
-    ]);
+    let output = cluster.plugin(&["validate", release.path("manifests").to_str().unwrap()]);
+    assert!(!output.status.success() && format!("{output:?}").contains("was renamed; use"), "{output:?}");
 
-    // Old names have the limits of the new ones.
-    let phases = json!([{"name": "p", "steps": [{"name": "s", "wait": {"until": "true"}}]}]);
-    for (field, value, problem) in
-        [("exclusive", json!({"key": "../a"}), "spec.exclusive.key"), ("phases", phases, "objectRef")]
-    {
-        let run = json!({"metadata": {"name": "invalid"}, "apiVersion": API, "kind": "SoakRun",
-            "spec": {"serviceAccountName": "soak", "templateRef": {"name": "nap"}, field: value}});
-        let url = format!("{}?dryRun=All", cluster.namespace.runs().resource_url());
-        let request = http::Request::post(url).body(run.to_string().into_bytes()).unwrap();
-        let error = cluster.namespace.client.request::<Value>(request).await.unwrap_err().to_string();
+    let in_phase = |step: Value| json!({"phases": [{"name": "p", "steps": [step]}]});
+    let object = json!({"apiVersion": "v1", "kind": "Pod", "name": "a"});
+    let wait = json!({"name": "s", "wait": {"objectRef": object, "until": "true"}});
+    let fault = json!({"target": {"labelSelector": "a=b"}, "podKill": {}});
+    let signal = json!({"target": {"name": "a"}, "process": {"signal": "Kill"}});
+    let short = json!({"templateRef": {"name": "nap"}, "exclusive": {"key": "a"}});
+    for (kind, mut spec, problem) in [
+        ("SoakRun", short, "spec.exclusive: was renamed; use mutex"),
+        ("SoakRun", in_phase(wait.clone()), "spec.phases[].steps[].wait.until: was renamed; use successCondition"),
+        ("SoakRun", in_phase(json!({"name": "g", "parallel": [wait]})), "parallel[].wait.until"),
+        ("SoakRun", in_phase(json!({"name": "s", "inject": {"template": fault}})), "template.target.labelSelector"),
+        ("FailureInjection", fault, "spec.target.labelSelector: was renamed; use selector"),
+        ("FailureInjection", signal, "spec.process.signal: Kill was renamed; use SIGKILL"),
+    ] {
+        spec["serviceAccountName"] = "soak".into();
+        let mut object = json!({"metadata": {"name": "new"}, "apiVersion": API, "kind": kind, "spec": spec});
+        let url = format!("/apis/{API}/namespaces/{}/{}s?dryRun=All", cluster.namespace.name, kind.to_lowercase());
+        let create = async |object: &Value| {
+            let request = http::Request::post(&url).body(object.to_string().into_bytes()).unwrap();
+            cluster.namespace.client.request::<Value>(request).await
+        };
+        let error = create(&object).await.unwrap_err().to_string();
         assert!(error.contains(problem), "{error}");
+        soak_api::stored::upgrade_object(&mut object);
+        create(&object).await.unwrap();
     }
 }

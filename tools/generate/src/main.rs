@@ -1,8 +1,7 @@
 //! Prints the files that are generated from the code: one JSON object per line with `path` and `content`. A CRD also has
-//! `current`, its form without deprecated names.
+//! `current`, its form without the stubs for old names.
 //! `cargo xtask generate` writes them.
 
-mod deprecated;
 mod permissions;
 mod reference;
 
@@ -10,7 +9,7 @@ use serde_json::{Value, json};
 
 fn main() {
     let current = soak_api::crds();
-    for page in reference::pages(&current).into_iter().chain([deprecated::page()]) {
+    for page in reference::pages(&current) {
         print_file(&format!("docs/reference/{}", page.name), &page.text.into());
     }
     for (crd, current) in soak_manifests::crds().iter().zip(&current) {

@@ -6,7 +6,8 @@
 //! This crate may use `soak-api`. `cargo xtask generate` and the tests use it, but the product doesn't.
 
 mod copies;
-mod deprecated;
+mod old_names;
+mod stubs;
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 use soak_api::{
     FailureInjection, SoakRun,
     names::GROUP,
-    renames::{Shape, table},
+    stored::{Shape, table},
 };
 
 /// Fields of a spec that can be changed at any time. If `rerunToken` changes, all other fields can change too.
@@ -36,7 +37,7 @@ pub fn crds() -> Vec<Value> {
 
 fn crds_with_rules() -> Vec<Value> {
     let mut crds = soak_api::crds();
-    crds.iter_mut().for_each(deprecated::add);
+    crds.iter_mut().for_each(stubs::add);
     copies::shorten(&mut crds[0]);
     crds
 }
@@ -45,7 +46,7 @@ fn spec_schema(crd: &Value) -> &Value {
     &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
 }
 
-/// Returns a field of a run's spec, and its deprecated name if it has one.
+/// Returns a field of a run's spec, and its old name if it has one.
 fn with_old_name(name: &'static str) -> impl Iterator<Item = &'static str> {
     let renamed = table::spec(&SoakRun::kind(&())).into_iter().flat_map(Shape::fields);
     [name].into_iter().chain(renamed.filter(move |it| it.new == name).map(|it| it.path))
@@ -78,6 +79,7 @@ pub fn admission() -> [Value; 2] {
         *expression = format!("variables.problems{number}");
     }
     variables.push(json!({"name": "problems", "expression": problems.join(" + ")}));
+    let old_names = add_old_names(&mut variables);
     let policy = json!({
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingAdmissionPolicy",
@@ -100,8 +102,13 @@ pub fn admission() -> [Value; 2] {
             "matchConditions": [{"name": "spec-is-new", "expression": "oldObject == null || object.spec != oldObject.spec"}],
             "variables": variables,
             "validations": [{
+                // A stored object can still be suspended and aborted.
+                "expression": format!("oldObject != null && !({is_rerun}) || {old_names} == ''"),
+                "messageExpression": message(&old_names),
+                "reason": "Invalid",
+            }, {
                 "expression": "object.kind != 'SoakRun' || variables.problems == ''",
-                "messageExpression": format!("variables.problems.substring(2, size(variables.problems) < {MAX_MESSAGE} ? size(variables.problems) : {MAX_MESSAGE})"),
+                "messageExpression": message("variables.problems"),
                 "reason": "Invalid",
             }, {
                 "expression": format!("oldObject == null || {is_rerun} || variables.changed.size() == 0"),
@@ -122,6 +129,26 @@ pub fn admission() -> [Value; 2] {
         "spec": {"policyName": name, "validationActions": ["Deny"]},
     });
     [policy, binding]
+}
+
+/// Adds the variables that find old names, and returns the one with all of them.
+fn add_old_names(variables: &mut Vec<Value>) -> String {
+    let mut parts = Vec::new();
+    for kind in [SoakRun::kind(&()), FailureInjection::kind(&())] {
+        let expressions = table::spec(&kind).map_or_default(|shape| old_names::find(shape, &old_names::Place::spec()));
+        for expression in expressions {
+            let name = format!("oldNames{}", parts.len());
+            variables.push(json!({"name": name, "expression": format!("object.kind == '{kind}' ? {expression} : ''")}));
+            parts.push(format!("variables.{name}"));
+        }
+    }
+    variables.push(json!({"name": "oldNames", "expression": parts.join(" + ")}));
+    "variables.oldNames".into()
+}
+
+/// Returns the expression for the message about a list of problems.
+fn message(problems: &str) -> String {
+    format!("{problems}.substring(2, size({problems}) < {MAX_MESSAGE} ? size({problems}) : {MAX_MESSAGE})")
 }
 
 /// Returns an expression that is true if the new monitors differ from the old ones only by a missing `policy: Record`.
@@ -243,7 +270,7 @@ mod tests {
     fn policy_has_each_rule_that_crd_lacks() {
         let count = |value: &Value, text: &str| value.to_string().matches(text).count();
         assert_eq!(count(&crate::crds()[0], RULES), 0);
-        assert_eq!(count(&admission()[0], "? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
+        assert_eq!(count(&admission()[0], ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
     }
 
     #[test]

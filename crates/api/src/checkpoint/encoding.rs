@@ -7,7 +7,7 @@ use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use serde::Deserialize;
 
 use super::{Inspection, LoadStatus, RunState};
-use crate::renames::Shortfalls;
+use crate::stored::Shortfalls;
 
 /// Version of the checkpoints that this release writes. It reads all earlier ones.
 pub const LATEST_VERSION: u32 = 6;

@@ -3,7 +3,7 @@
 //! The size is limited. The status contains the steps of one section (up to [`MAX_STEPS`]), ten recent cycles, [`MAX_METRICS`]
 //! distributions and [`MAX_TRACKED_OBJECTS`] tracked objects. The engine shortens long strings.
 //!
-//! This folder may use the specs, the records and the renames. Users read none of its fields directly.
+//! This folder may use the specs, the records and `stored`. Users read none of its fields directly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::{
     Reason,
     findings::{Finding, Incidents},
     records::{CycleHistory, SuccessRate},
-    renames::is_earlier_digest,
+    stored::is_earlier_digest,
     spec::step::DeleteAfter,
     status::condition::unobserved,
 };

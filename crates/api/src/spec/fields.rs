@@ -8,7 +8,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 use kube::CustomResourceExt;
 use serde_json::Value;
 
-use crate::{Duration, FailureInjection, SoakRun, duration, renames};
+use crate::{Duration, FailureInjection, SoakRun, duration, stored};
 
 /// Fields whose strings are names or thresholds that the operator reads before it evaluates expressions. Other strings without a pattern
 /// can contain expressions, or are expressions.
@@ -187,7 +187,7 @@ impl Fields {
         match (self, value) {
             (Self::Object(known), Value::Object(fields)) => fields.iter().try_for_each(|(name, value)| {
                 let path = format!("{path}.{name}");
-                let left_for_later = || renames::is_left_for_later(name, value).then_some(&Self::Any);
+                let left_for_later = || stored::is_left_for_later(name, value).then_some(&Self::Any);
                 let Some(field) = known.get(name).or_else(left_for_later) else {
                     let names: Vec<&str> = known.keys().map(String::as_str).collect();
                     return Err(UnknownField {

@@ -362,7 +362,7 @@ impl SoakRunSpec {
         const ACCOUNT: &str = "serviceAccountName";
         let serde_json::Value::Object(mut fields) = spec else { return None };
         let account = fields.get(ACCOUNT)?.clone();
-        let parse = |spec| crate::renames::parse::<Self>(spec).ok();
+        let parse = |spec| crate::stored::parse::<Self>(spec).ok();
         fields.retain(|name, value| parse(serde_json::json!({ACCOUNT: account, name: value})).is_some());
         Some(Self { phases: Vec::new(), template_ref: None, test: None, ..parse(fields.into())? })
     }

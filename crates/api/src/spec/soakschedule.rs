@@ -334,6 +334,9 @@ impl RunTemplate {
         labels.insert(label.into(), owner.name_any());
         let mut spec = spec.as_object().cloned().unwrap_or_else(Map::new);
         spec.entry("serviceAccountName").or_insert_with(|| account.into());
+        // The API server refuses old names in a new run.
+        let mut spec = Value::Object(spec);
+        crate::stored::upgrade_spec(&SoakRun::kind(&()), &mut spec);
         json!({
             "apiVersion": SoakRun::api_version(&()),
             "kind": SoakRun::kind(&()),

@@ -17,7 +17,7 @@ use crate::{
         is_zero,
     },
     findings::{Finding, FindingKind},
-    renames::{self, table::RUN_STATUS},
+    stored::{self, table::RUN_STATUS},
     spec::monitor::Severity,
     status::condition::unobserved,
 };
@@ -273,7 +273,7 @@ impl<'de> Deserialize<'de> for RunState {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut stored = serde_json::Value::deserialize(deserializer)?;
         // Format 1 has no checkpoint, because its status is the complete state.
-        let state = if stored.get("checkpoint").is_none() && !renames::upgrade(&RUN_STATUS, &mut stored).is_empty() {
+        let state = if stored.get("checkpoint").is_none() && !stored::upgrade(&RUN_STATUS, &mut stored).is_empty() {
             Self::deserialize(stored).map(|state| Self { has_earlier_digest: true, ..state })
         } else {
             StoredStatus::deserialize(stored).map(StoredStatus::restore)

@@ -29,7 +29,7 @@ use soak_api::{
     FailureInjection, Reason, RunState, SoakRun,
     checkpoint::{AlertState, LoadStatus, PhaseStatus, SectionKind, SectionStatus, StepState, StepStatus},
     names::label,
-    renames,
+    stored,
     text::printable,
 };
 use soak_limits::clock;
@@ -123,7 +123,7 @@ fn current_loads(status: &RunState) -> String {
 fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTime<Utc>) -> String {
     let mut runs = runs.to_vec();
     for run in &mut runs {
-        renames::upgrade_object(run);
+        stored::upgrade_object(run);
     }
     let columns = [
         ("NAMESPACE", "/metadata/namespace", all_namespaces),

@@ -72,8 +72,8 @@ pub async fn check_template(cluster: &Cluster, run: &Value) -> Result<(), CliErr
 /// Returns the run in a file, which must be the only object.
 pub fn from_file(path: &Path) -> Result<Value, CliError> {
     let mut manifests = manifest::read(&[path.to_owned()])?;
-    for deprecation in manifests.iter().flat_map(manifest::Manifest::deprecations) {
-        super::warn(format_args!("warning: {deprecation}"));
+    if let Some((manifest, problem)) = manifests.iter().find_map(|it| Some((it, it.old_names().next()?))) {
+        return Err(CliError::InvalidRun(format!("{}:{}: {problem}", manifest.path, manifest.line(&problem.path))));
     }
     let is_run =
         |value: &Value| value["kind"] == "SoakRun" && value["metadata"].is_object() && value["spec"].is_object();

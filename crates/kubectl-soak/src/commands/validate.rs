@@ -75,9 +75,8 @@ pub fn validate(manifests: &[Manifest], with_permissions: bool) -> Vec<Checked> 
     });
     known
         .map(|manifest| {
-            let problems = check(&manifest.value, &templates);
-            let mut warnings = if problems.is_empty() { warnings(&manifest.value, &templates) } else { Vec::new() };
-            warnings.extend(manifest.renames.iter().map(|it| PlanError::new(it.path(), &it.message)));
+            let problems: Vec<PlanError> = manifest.old_names().chain(check(&manifest.value, &templates)).collect();
+            let warnings = if problems.is_empty() { warnings(&manifest.value, &templates) } else { Vec::new() };
             let has_permissions = with_permissions && problems.is_empty();
             let permissions = if has_permissions { permissions(&manifest.value, &templates) } else { Vec::new() };
             let locate = |field: String, message| FieldMessage { line: manifest.line(&field), field, message };

@@ -14,7 +14,8 @@ use serde_json::Value;
 use serde_saphyr::{Spanned, options::MergeKeyPolicy};
 
 use super::text;
-use soak_api::renames::{self, Rename};
+use soak_api::stored::{self, Rename};
+use soak_plan::PlanError;
 
 /// Extensions of the files that are read from a directory.
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
@@ -37,8 +38,8 @@ pub struct Manifest {
     pub document: usize,
     /// The object with today's names.
     pub value: Value,
-    /// Deprecated names in the object as it was written.
-    pub renames: Vec<Rename>,
+    /// Old names in the object as it was written.
+    renames: Vec<Rename>,
     pub(super) node: Spanned<Node>,
 }
 
@@ -73,9 +74,9 @@ impl Manifest {
         line
     }
 
-    /// Returns a line for each deprecated name, in the format of compilers.
-    pub fn deprecations(&self) -> impl Iterator<Item = String> {
-        self.renames.iter().map(|it| format!("{}:{}: {it}", self.path, self.line(&it.path())))
+    /// Returns a problem for each old name.
+    pub fn old_names(&self) -> impl Iterator<Item = PlanError> {
+        self.renames.iter().map(|it| PlanError::new(it.path(), &it.message))
     }
 }
 
@@ -242,30 +243,20 @@ pub fn parse(path: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
                 let values = value.pointer_mut(map).and_then(Value::as_object_mut).into_iter().flatten();
                 values.filter(|(_, it)| it.is_null()).for_each(|(_, it)| *it = "".into());
             }
-            let renames = renames::upgrade_object(&mut value);
+            let renames = stored::upgrade_object(&mut value);
             manifests.push(Manifest { path: path.to_owned(), document: index + 1, value, renames, node });
         }
     }
     Ok(manifests)
 }
 
-/// Parses YAML 1.1 as kubectl does: `yes` is a boolean, `0755` is an octal number, and a comment can touch a quote.
+/// Parses YAML 1.1 as kubectl does: `yes` is a boolean, and `0755` is an octal number.
 fn parse_yaml(text: &str) -> Result<Vec<Spanned<Node>>, serde_saphyr::Error> {
-    let mut text = text.to_owned();
-    let mut comments = text.matches('#').count();
-    loop {
-        let budget = serde_saphyr::budget! { enforce_alias_anchor_ratio: false };
-        let options = serde_saphyr::options! { with_snippet: false, legacy_octal_numbers: true, merge_keys: MergeKeyPolicy::AsOrdinary, budget: budget };
-        let result = serde_saphyr::from_multiple_with_options(&text, options);
-        let touching = result.as_ref().err().filter(|it| it.to_string().contains("comments must be separated"));
-        match touching
-            .and_then(serde_saphyr::Error::location)
-            .and_then(|at| text::insert_space(&text, at.line(), at.column()))
-        {
-            Some(separated) if comments > 0 => (text, comments) = (separated, comments - 1),
-            _ => return result,
-        }
-    }
+    let budget = serde_saphyr::budget! { enforce_alias_anchor_ratio: false };
+    let options = serde_saphyr::options! {
+        with_snippet: false, legacy_octal_numbers: true, merge_keys: MergeKeyPolicy::AsOrdinary, budget: budget
+    };
+    serde_saphyr::from_multiple_with_options(text, options)
 }
 
 /// Returns the items of a list, such as the output of `kubectl get soakruns -o yaml`.

@@ -23,11 +23,3 @@ pub(super) fn separate_json(text: &str) -> Vec<Cow<'_, str>> {
     }
     vec![text.into()]
 }
-
-/// Inserts a space before a character, which is given by its line and column from 1.
-pub(super) fn insert_space(text: &str, line: u64, column: u64) -> Option<String> {
-    let [line, column] = [line, column].map(|number| usize::try_from(number).ok()?.checked_sub(1));
-    let start: usize = text.split_inclusive('\n').take(line?).map(str::len).sum();
-    let at = start + text[start..].char_indices().nth(column?)?.0;
-    Some(format!("{} {}", &text[..at], &text[at..]))
-}

@@ -241,7 +241,7 @@ fn join_keys(parameters: &BTreeMap<String, String>) -> String {
 }
 
 fn parse_spec(fields: Map<String, Value>, path: &str) -> Result<SoakRunSpec, PlanError> {
-    soak_api::renames::parse(Value::Object(fields))
+    soak_api::stored::parse(Value::Object(fields))
         .map_err(|error| PlanError::new(format!("{path}.{}", error.path()), error.inner().to_string()))
 }
 

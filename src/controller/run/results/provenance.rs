@@ -25,7 +25,7 @@ use soak_api::{
     SoakRun, SoakRunSpec, limits,
     names::{GROUP, label},
     records::{CrdVersion, ObjectState, Provenance, RunRef, Snapshot, SnapshotTrigger},
-    renames,
+    stored,
     spec::{evidence::SnapshotSelection, monitor::ResourceMonitor, selector},
 };
 use soak_expr::render_json;
@@ -78,14 +78,6 @@ pub struct RunStart {
     pub snapshot: Option<Snapshot>,
 }
 
-impl RunStart {
-    fn parse(text: &str) -> Option<Self> {
-        let mut start = limits::parse(text).ok()?;
-        renames::upgrade(&renames::table::RUN_START, &mut start);
-        serde_json::from_value(start).ok()
-    }
-}
-
 /// Short provenance records that [`store_start`] has stored recently. A short run then needs no request to read its provenance.
 pub struct RecentStarts(Mutex<LruCache<(String, u32), String>>);
 
@@ -114,7 +106,7 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
     let run = run_ref(task_ctx);
     let (config_map, digest) = (start_config_map(&run), soak_api::records::digest(&text));
     let stored = config_map.create(task_ctx.ctx.controller.client.clone(), &config_map.manifest(text, digest)).await?;
-    let existing = RunStart::parse(&stored.text).unwrap_or_default();
+    let existing = stored::parse_run_start::<RunStart>(&stored.text).unwrap_or_default();
     if existing.manifest.spec_digest == task_ctx.plan.digest {
         if stored.text.len() <= RecentStarts::MAX_TEXT {
             task_ctx.ctx.recent_starts.0.lock().put((run.uid.clone(), run.attempt), stored.text);
@@ -130,10 +122,10 @@ pub async fn store_start(task_ctx: &TaskContext) -> Result<(), StoreError> {
 pub async fn load_start(task_ctx: &TaskContext) -> Option<RunStart> {
     let run = run_ref(task_ctx);
     if let Some(text) = task_ctx.ctx.recent_starts.0.lock().pop(&(run.uid.clone(), run.attempt)) {
-        return RunStart::parse(&text);
+        return stored::parse_run_start::<RunStart>(&text);
     }
     let found = start_config_map(&run).get(task_ctx.ctx.controller.client.clone()).await.ok()??;
-    RunStart::parse(&found.text)
+    stored::parse_run_start::<RunStart>(&found.text)
 }
 
 /// Returns the spec with which a run attempt has started, or `None` if no spec with this digest is stored.
@@ -147,7 +139,7 @@ pub async fn load_spec(ctx: &RunContext, run: &RunRef, digest: &str) -> Result<O
         Err(StoreError::NameConflict(_)) => None,
         found => found?,
     };
-    let start = found.and_then(|found| RunStart::parse(&found.text));
+    let start = found.and_then(|found| stored::parse_run_start::<RunStart>(&found.text));
     let spec = start.and_then(|start| serde_json::from_value(start.manifest.spec?).ok());
     // Users can write the ConfigMap, but not the digest in the status.
     Ok(spec.filter(|spec| run::digest(spec) == digest))

@@ -11,7 +11,7 @@ use crate::{generate, workspace};
 /// Phrases that don't belong in this project, one regular expression in each line.
 const PHRASES: &str = "tools/xtask/flagged-phrases.txt";
 /// Files that quote the release before 0.1.0.
-const OLD_NAMES: [&str; 3] = ["crates/api/src/renames/t", "docs/reference/deprecated.md", "tests/releases/fc0b7c7/"];
+const OLD_NAMES: [&str; 2] = ["crates/api/src/stored/t", "tests/releases/fc0b7c7/"];
 
 /// Prints all problems, and the number of each kind as JSON in the last line.
 ///
@@ -133,7 +133,7 @@ fn undocumented_fields(crd: &Value) -> Vec<String> {
             match field["description"].as_str().unwrap_or_default() {
                 "" => found.push(path.clone()),
                 // The fields below these are described elsewhere.
-                description if description.starts_with("Deprecated") || description.contains("`kubectl explain ") => {
+                description if description.starts_with("Removed") || description.contains("`kubectl explain ") => {
                     continue;
                 }
                 _ => {}

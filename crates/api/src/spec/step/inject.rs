@@ -65,7 +65,11 @@ impl InjectStep {
 
     /// Returns the manifest of the injection without its name.
     pub fn manifest(&self) -> Value {
-        json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "FailureInjection", "spec": self.template})
+        let mut manifest =
+            json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "FailureInjection", "spec": self.template});
+        // A stored run can have an old field whose value was an expression.
+        crate::stored::upgrade_object(&mut manifest);
+        manifest
     }
 }
 

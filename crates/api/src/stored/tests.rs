@@ -158,7 +158,7 @@ fn todays_spec_is_unchanged() {
 fn warning_has_path_as_written() {
     let mut spec = json!({"run": {"phases": [{"steps": [{"jobTemplate": {"target": "a"}}]}]}});
     let warnings: Vec<String> = upgrade_spec("SoakTemplate", &mut spec).iter().map(ToString::to_string).collect();
-    assert_eq!(warnings[0], "spec.run.phases[0].steps[0].jobTemplate.target: `target` is deprecated; use `cluster`");
+    assert_eq!(warnings[0], "spec.run.phases[0].steps[0].jobTemplate.target: `target` was renamed; use `cluster`");
 }
 
 #[test]

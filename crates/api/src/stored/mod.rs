@@ -1,7 +1,14 @@
-//! Names of format 1, the release before 0.1.0, and their translation to today's names.
+//! Data that earlier releases have stored, and its translation to today's types.
 //!
-//! [`table`] is the only place that knows an old name. Specs, statuses and records translate themselves when they are deserialized, so other
-//! code sees only today's names. The deprecated fields of the CRDs, the warnings and the reference page come from the same table.
+//! Specs, statuses and records translate themselves when they are deserialized, so other code sees only today's names and fields.
+//!
+//! | Stored thing | Entry |
+//! | --- | --- |
+//! | Object | [`parse`] for its spec, and [`upgrade_object`] for its JSON |
+//! | Checkpoint | `Deserialize` of `RunState`, and [`parse_run_start`] for what precedes it |
+//! | Summary, cycle | `Deserialize` of `SummaryRecord` and `CycleRecord` |
+//!
+//! [`table`] is the only place that knows the names of format 1. The stubs in the CRDs and the refusal of new objects come from it too.
 //!
 //! This folder may use the specs, the statuses and the records.
 
@@ -40,4 +47,11 @@ pub fn upgrade_object(object: &mut Value) -> Vec<Rename> {
 pub fn upgrade_spec(kind: &str, spec: &mut Value) -> Vec<Rename> {
     let renames = table::spec(kind).map_or_default(|shape| upgrade(shape, spec));
     renames.into_iter().map(|it| Rename { pointer: format!("/spec{}", it.pointer), ..it }).collect()
+}
+
+/// Parses the data that the operator stores before the first step of a run attempt.
+pub fn parse_run_start<T: serde::de::DeserializeOwned>(text: &str) -> Option<T> {
+    let mut start = crate::limits::parse(text).ok()?;
+    upgrade(&table::RUN_START, &mut start);
+    serde_json::from_value(start).ok()
 }

@@ -1,9 +1,9 @@
-//! Deprecated fields and values in the schemas. The API server drops fields that a schema lacks, also from the objects that it has stored.
+//! Stubs for the fields and values of format 1. The API server drops fields that a schema lacks, also from the objects that it has stored.
 
 use serde_json::{Value, json};
 
-use super::{RULES, remove_descriptions};
-use soak_api::renames::{Conversion, Field, Rule, Segment, Shape, segments, table};
+use super::RULES;
+use soak_api::stored::{Conversion, Field, Rule, Segment, Shape, segments, table};
 
 /// Adds the names of format 1 to a CRD.
 pub(super) fn add(crd: &mut Value) {
@@ -29,7 +29,7 @@ pub(super) fn add(crd: &mut Value) {
 fn apply(shape: &Shape, schema: &mut Value) {
     for rule in shape.rules {
         match rule {
-            Rule::Field(field) if shape.title.is_none() => {
+            Rule::Field(field) if !shape.is_spec => {
                 each(segments(field.split().0), schema, &|parent| add_to_status(field, parent));
             }
             Rule::Field(field) => each(segments(field.split().0), schema, &|parent| add_to_spec(field, parent)),
@@ -65,7 +65,7 @@ fn each(mut path: impl Iterator<Item = Segment> + Clone, schema: &mut Value, cal
 }
 
 fn stored_field() -> Value {
-    json!({"description": "Deprecated.", "x-kubernetes-preserve-unknown-fields": true})
+    json!({"description": "Removed.", "x-kubernetes-preserve-unknown-fields": true})
 }
 
 fn add_to_status(field: &Field, parent: &mut Value) {
@@ -73,16 +73,14 @@ fn add_to_status(field: &Field, parent: &mut Value) {
     require_either(field, parent);
 }
 
-/// Adds an old field with the limits of the new one, on which the operator relies.
+/// Adds an old field without limits. It has a type, because the rules of its object can't see a field without one.
 fn add_to_spec(field: &Field, parent: &mut Value) {
     let (old, new) = (field.split().1, field.new);
-    let current = || parent["properties"].get(new).cloned().unwrap_or_else(|| unreachable!("{new} is not a field"));
-    let mut schema = match field.conversion {
-        Conversion::Same | Conversion::Token => current(),
-        Conversion::Labels => current()["properties"]["matchLabels"].take(),
-        Conversion::Selector => json!({"type": "string", "maxLength": 4096}),
-        Conversion::Megabytes => json!({"type": "integer", "minimum": 1, "maximum": 1 << 20}),
-        Conversion::Dropped => json!({"type": "string", "maxLength": 63}),
+    let type_ = match field.conversion {
+        Conversion::Same | Conversion::Token => parent["properties"][new]["type"].as_str(),
+        Conversion::Labels => Some("object"),
+        Conversion::Selector | Conversion::Dropped => Some("string"),
+        Conversion::Megabytes => Some("integer"),
         Conversion::Seed => {
             let schema = &mut parent["properties"][new];
             schema.as_object_mut().into_iter().for_each(|it| it.retain(|name, _| name != "type" && name != "format"));
@@ -92,10 +90,15 @@ fn add_to_spec(field: &Field, parent: &mut Value) {
         // The map accepts the entry.
         Conversion::Lifted(_) => return,
     };
-    remove_descriptions(&mut schema);
-    schema.as_object_mut().and_then(|it| it.remove("default"));
-    schema["description"] =
-        if new.is_empty() { "Deprecated.".into() } else { format!("Deprecated: use {new}.") }.into();
+    let description = if new.is_empty() { "Removed.".into() } else { format!("Removed: use {new}.") };
+    let mut schema = json!({"description": description, "x-kubernetes-preserve-unknown-fields": true});
+    if let Some(type_) = type_ {
+        schema["type"] = type_.into();
+    }
+    if type_ == Some("array") {
+        let items = &parent["properties"][new]["items"]["type"];
+        schema["items"] = json!({"type": items, "x-kubernetes-preserve-unknown-fields": true});
+    }
     parent["properties"][old] = schema;
     require_either(field, parent);
     for rule in parent.get_mut(RULES).and_then(Value::as_array_mut).into_iter().flatten() {

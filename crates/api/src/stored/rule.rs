@@ -6,8 +6,8 @@ pub type Names = &'static [(&'static str, &'static str)];
 /// Kind of JSON object, such as a step, with the rules that translate it.
 #[derive(Debug)]
 pub struct Shape {
-    /// Title in the reference. `None` for data that the operator writes, in which an old field is never next to a new one.
-    pub title: Option<&'static str>,
+    /// Whether users write it. The operator has written the others.
+    pub is_spec: bool,
     /// Rules in the order of their application. Those for the content of a field come before its rename, so that their paths are the ones
     /// that the user wrote.
     pub rules: &'static [Rule],

@@ -14,7 +14,7 @@ pub fn spec(kind: &str) -> Option<&'static Shape> {
         "SoakRun" => Some(&RUN),
         "FailureInjection" => Some(&INJECTION),
         "SoakTemplate" => Some(&TEMPLATE),
-        "SoakSchedule" => Some(&SCHEDULE),
+        "SoakSchedule" | "SoakSearch" => Some(&SCHEDULE),
         _ => None,
     }
 }
@@ -30,7 +30,7 @@ pub fn status(kind: &str) -> Option<&'static Shape> {
 }
 
 /// Shapes that users write.
-pub static WRITTEN: [&Shape; 5] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE];
+pub(super) static WRITTEN: [&Shape; 5] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE];
 
 const POLICIES: Names = &[("record", "Record"), ("failCycle", "FailCycle"), ("failRun", "FailRun"), ("abort", "Abort")];
 const PATCH_TYPES: Names = &[("Json", "JSON")];
@@ -46,7 +46,7 @@ const SIGNALS: Names = &[
 ];
 
 pub(super) static RUN: Shape = Shape {
-    title: Some("Spec of a run"),
+    is_spec: true,
     rules: &[
         Defaults {
             marker: "suspendedTime",
@@ -83,7 +83,7 @@ pub(super) static RUN: Shape = Shape {
 };
 
 static STEP: Shape = Shape {
-    title: Some("Steps"),
+    is_spec: true,
     rules: &[
         Contains("parallel[]", &STEP),
         Expressions("retry.when"),
@@ -103,7 +103,7 @@ static STEP: Shape = Shape {
 };
 
 pub(super) static INJECTION: Shape = Shape {
-    title: Some("Spec of an injection"),
+    is_spec: true,
     rules: &[
         Contains("", &FAULT),
         Contains("oneOf|alternatives[]", &FAULT),
@@ -116,7 +116,7 @@ pub(super) static INJECTION: Shape = Shape {
 };
 
 static FAULT: Shape = Shape {
-    title: Some("Targets and faults"),
+    is_spec: true,
     rules: &[
         converted("target.labelSelector", "selector", Selector),
         field("target.probe.expect", "successCondition"),
@@ -135,12 +135,12 @@ static FAULT: Shape = Shape {
 };
 
 pub(super) static TEMPLATE: Shape = Shape {
-    title: Some("Spec of a template"),
+    is_spec: true,
     rules: &[Contains("run|runSpec", &RUN), field("run", "runSpec"), field("parameters[].values", "enum")],
 };
 
 pub(super) static SCHEDULE: Shape =
-    Shape { title: Some("Spec of a schedule"), rules: &[Contains("runTemplate.spec", &RUN)] };
+    Shape { is_spec: true, rules: &[Contains("runTemplate.spec", &RUN)] };
 
 /// Variables of expressions and their fields, with the new name of the last part. `*` stands for any key.
 pub const VARIABLES: Names = &[
@@ -174,7 +174,7 @@ pub const REASONS: Names = &[
 ];
 
 pub(crate) static RUN_STATUS: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Values("reason", REASONS),
         Values("conditions|targets[].reason", REASONS),
@@ -216,7 +216,7 @@ pub(crate) static RUN_STATUS: Shape = Shape {
 };
 
 pub(super) static INJECTION_STATUS: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Values("reason|ending", REASONS),
         Values("conditions[].reason", REASONS),
@@ -234,7 +234,7 @@ pub(super) static INJECTION_STATUS: Shape = Shape {
 };
 
 pub(super) static SCHEDULE_STATUS: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Values("conditions[].reason", REASONS),
         field("starting", "pendingRun"),
@@ -246,7 +246,7 @@ pub(super) static SCHEDULE_STATUS: Shape = Shape {
 };
 
 pub(super) static CYCLE_RECORD: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Contains("", &SECTION),
         Contains("", &RECORD),
@@ -261,7 +261,7 @@ pub(super) static CYCLE_RECORD: Shape = Shape {
 };
 
 pub(super) static SUMMARY_RECORD: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Contains("", &RECORD),
         Contains("", &RUN_START),
@@ -276,13 +276,13 @@ pub(super) static SUMMARY_RECORD: Shape = Shape {
 };
 
 /// Data that the operator stores before the first step of a run attempt.
-pub static RUN_START: Shape = Shape {
-    title: None,
+pub(super) static RUN_START: Shape = Shape {
+    is_spec: false,
     rules: &[field("manifest.crds[].marks", "versionLabels"), field("snapshot.moment", "trigger")],
 };
 
 static RECORD: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Contains("alerts[]", &ALERT),
         field("environment.targets", "clusters"),
@@ -291,7 +291,7 @@ static RECORD: Shape = Shape {
 };
 
 static SECTION: Shape = Shape {
-    title: None,
+    is_spec: false,
     rules: &[
         Values("failure.reason", REASONS),
         Values("phases[].failure.reason", REASONS),
@@ -303,10 +303,10 @@ static SECTION: Shape = Shape {
 };
 
 static RECENT_CYCLE: Shape =
-    Shape { title: None, rules: &[Values("reason", REASONS), field("millis", "durationMilliseconds")] };
+    Shape { is_spec: false, rules: &[Values("reason", REASONS), field("millis", "durationMilliseconds")] };
 
 static ALERT: Shape =
-    Shape { title: None, rules: &[Values("policy", POLICIES), Values("alert", &[("MonitorBroken", "MonitorFailed")])] };
+    Shape { is_spec: false, rules: &[Values("policy", POLICIES), Values("alert", &[("MonitorBroken", "MonitorFailed")])] };
 
 /// Fields of a run's spec that its digest omits.
 pub(super) const FIELDS_WITHOUT_DIGEST: [&str; 4] = ["abort", "rerun", "suspend", "ttlAfterFinished"];

@@ -72,7 +72,7 @@ impl Walk {
                 }
                 Rule::Field(field) => self.each(field.split().0, object, &mut |walk, parent| {
                     if let Value::Object(fields) = parent {
-                        walk.rename(field, shape.title.is_none(), fields);
+                        walk.rename(field, !shape.is_spec, fields);
                     }
                 }),
                 Rule::Values(path, names) => {
@@ -137,7 +137,7 @@ impl Walk {
         let Some(value) = fields.get(old).filter(|it| old != new || it.is_string()) else { return };
         if field.conversion == Conversion::Dropped || value.is_null() {
             fields.remove(old);
-            return self.record(old, format!("`{old}` is deprecated and has no effect; remove it"));
+            return self.record(old, format!("`{old}` was removed; remove it"));
         }
         let is_default = |it: &Value| field.default.is_some_and(|default| default.parse().ok().as_ref() == Some(it));
         let other = fields.get(new).filter(|it| old != new && !is_stored && !it.is_null() && !is_default(it));
@@ -147,13 +147,13 @@ impl Walk {
             }
             (Some(_), _) => {
                 fields.remove(old);
-                let message = format!("`{old}` is deprecated, and is ignored because `{new}` is set; remove it");
+                let message = format!("`{old}` was removed, and `{new}` is set; remove it");
                 return self.record(old, message);
             }
             (None, Conversion::Same | Conversion::Token) => None,
             (None, conversion) => match convert::convert(conversion, value, self.is_template) {
                 None if old == new => return,
-                None => return self.record(old, format!("`{old}` is deprecated; use `{new}`")),
+                None => return self.record(old, format!("`{old}` was renamed; use `{new}`")),
                 converted => converted,
             },
         };
@@ -162,9 +162,9 @@ impl Walk {
         }
         let value = fields.remove(old).unwrap_or_default();
         let message = match &converted {
-            Some(it) if old == new => format!("a string is deprecated; use `{it}`"),
-            Some(it) => format!("`{old}` is deprecated; use `{new}: {it}`"),
-            None => format!("`{old}` is deprecated; use `{new}`"),
+            Some(it) if old == new => format!("must be a number; use `{it}`"),
+            Some(it) => format!("`{old}` was renamed; use `{new}: {it}`"),
+            None => format!("`{old}` was renamed; use `{new}`"),
         };
         fields.insert(new.into(), converted.unwrap_or(value));
         self.record(old, message);
@@ -180,7 +180,7 @@ impl Walk {
         if object[new].is_null() {
             object[new] = value;
         }
-        self.record(&format!("{parent}/{old}"), format!("`{parent}.{old}` is deprecated; use `{new}`"));
+        self.record(&format!("{parent}/{old}"), format!("`{parent}.{old}` was renamed; use `{new}`"));
     }
 
     fn remove_defaults(&mut self, marker: &str, defaults: &str, spec: &mut Value) {
@@ -201,7 +201,7 @@ impl Walk {
     fn rewrite(&mut self, value: &mut Value, replace: impl Fn(&str) -> Option<(String, [&'static str; 2])>) {
         if let Some((text, [old, new])) = value.as_str().and_then(replace) {
             *value = text.into();
-            self.record("", format!("`{old}` is deprecated; use `{new}`"));
+            self.record("", format!("`{old}` was renamed; use `{new}`"));
         }
     }
 
