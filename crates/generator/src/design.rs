@@ -1,7 +1,7 @@
 //! Decisions from which the spec and the plan of a soak follow.
 
 use crate::{
-    Purpose, TestOptions, Workload,
+    Setting, TestOptions, Workload,
     faults::{self, Faults},
     options::{self, OptionsExt},
     policies,
@@ -27,7 +27,7 @@ const RATE_PER_WORKER: u32 = 2_000;
 /// Number of replicas beyond which the default rate doesn't grow.
 const MAX_LOADED_REPLICAS: u64 = 4;
 /// Number of replicas above which a `podUsage` monitor can't cover all pods during a restart.
-pub(crate) const MAX_MEASURED_REPLICAS: u64 = 12;
+const MAX_MEASURED_REPLICAS: u64 = 12;
 /// The same for a `podLogs` monitor.
 pub(crate) const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum number of pods that get the faults of a cycle. The clients of many pods would add up in a shared database.
@@ -43,7 +43,7 @@ const HEADLESS: &str = "clients keep the old addresses of a headless Service";
 pub(crate) struct Design<'a> {
     pub(crate) workload: &'a Workload,
     pub(crate) options: &'a TestOptions,
-    pub(crate) purpose: &'a Purpose,
+    pub(crate) setting: &'a Setting,
     /// Name of the run.
     pub(crate) name: String,
     pub(crate) rate: u32,
@@ -55,9 +55,9 @@ pub(crate) struct Design<'a> {
 }
 
 impl<'a> Design<'a> {
-    pub(crate) fn new(workload: &'a Workload, options: &'a TestOptions, purpose: &'a Purpose) -> Result<Self, String> {
+    pub(crate) fn new(workload: &'a Workload, options: &'a TestOptions, setting: &'a Setting) -> Result<Self, String> {
         options::check_options(options).map_err(|refusal| refusal.0)?;
-        if let Purpose::Manifest { schedule: Some(schedule) } = purpose {
+        if let Some(schedule) = &setting.schedule {
             CronSchedule::parse(schedule, None).map_err(|error| format!("--schedule: {}", error.problem))?;
         }
         if workload.replicas() == 0 {
@@ -66,20 +66,17 @@ impl<'a> Design<'a> {
                 workload.kind, workload.name
             ));
         }
-        let suffix = if let Purpose::Test { suffix, .. } = purpose { suffix.as_deref() } else { None };
-        let name = short_name(&workload.name, suffix);
+        let name = short_name(&workload.name, None);
         let traffic = choose_traffic(workload, options, &name)?;
         let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = options.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
         let release = release.map_err(|problem| format!("--new-image: {problem}"))?;
-        let is_test = matches!(purpose, Purpose::Test { .. });
         let selection = match &options.faults[..] {
             // A release replaces the pods anyway.
             [] if release.is_some() => Vec::new(),
-            [] if is_test => faults::select(&["all"])?,
-            [] => faults::select(&["restart", "kill"])?,
+            [] => faults::select(&["all"])?,
             names => faults::select(names)?,
         };
         let mut faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
@@ -87,7 +84,7 @@ impl<'a> Design<'a> {
         if !names_kill && let Some(obstacle) = workload.eviction_obstacle() {
             faults.leave_out_kill(obstacle);
         }
-        let mut times = Timetable::new(options.duration, &faults, release.is_some(), is_test).map_err(|minimum| {
+        let mut times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             format!("--duration: must be at least {minimum}{cause}")
         })?;
@@ -102,7 +99,7 @@ impl<'a> Design<'a> {
                 faults.leave_out_outage("the time of the test has no room for it", "give the test 3 more minutes");
             }
         }
-        let design = Self { workload, options, purpose, name, rate, traffic, release, faults, times };
+        let design = Self { workload, options, setting, name, rate, traffic, release, faults, times };
         design.check_start()?;
         Ok(design)
     }
@@ -119,7 +116,7 @@ impl<'a> Design<'a> {
             ));
         }
         let shortages = quota::find_shortages(self);
-        if self.is_test() && !shortages.is_empty() {
+        if !shortages.is_empty() {
             return Err(format!("{}; raise the quota, or make room in it", shortages.join(", and ")));
         }
         match self.left_out().into_iter().find(|it| it.is_denied && self.options.strict) {
@@ -128,12 +125,8 @@ impl<'a> Design<'a> {
         }
     }
 
-    pub(crate) const fn is_test(&self) -> bool {
-        matches!(self.purpose, Purpose::Test { .. })
-    }
-
     pub(crate) fn schedule(&self) -> Option<&str> {
-        if let Purpose::Manifest { schedule } = self.purpose { schedule.as_deref() } else { None }
+        self.setting.schedule.as_deref()
     }
 
     pub(crate) const fn has_load(&self) -> bool {

@@ -2,10 +2,9 @@
 
 use crate::{
     Design, container,
-    design::{MAX_LOGGED_REPLICAS, MAX_MEASURED_REPLICAS},
+    design::MAX_LOGGED_REPLICAS,
     faults,
     options::OptionsExt,
-    quota,
     release::Release,
     timetable::{Outages, Timetable},
     traffic::{Request, Traffic},
@@ -55,24 +54,8 @@ pub fn describe_plan(plan: &TestPlan) -> Vec<String> {
 }
 
 impl Design<'_> {
-    pub(crate) fn hints(&self) -> Vec<String> {
-        if self.is_test() {
-            return describe_plan(&self.plan());
-        }
-        let gaps = self.gaps().into_iter().map(|gap| format!("The soak doesn't test {}.", gap.describe()));
-        self.notes().into_iter().chain(gaps).chain(self.commands()).map(|hint| on_one_line(&hint)).collect()
-    }
-
     fn notes(&self) -> Vec<String> {
-        let shortages = quota::find_shortages(self).into_iter().map(|shortage| format!("Warning: {shortage}."));
-        let parts = [
-            if self.is_test() { Vec::new() } else { weaknesses::find(self) },
-            self.describe(),
-            self.describe_omissions(),
-            self.describe_release(),
-            self.describe_faults(),
-        ];
-        shortages.chain(parts.concat()).collect()
+        [self.describe(), self.describe_omissions(), self.describe_release(), self.describe_faults()].concat()
     }
 
     pub(crate) fn plan(&self) -> TestPlan {
@@ -118,7 +101,7 @@ impl Design<'_> {
         let seconds =
             [1, 8, 72].map(|hours| hours * 3_600).into_iter().find(|it| *it >= 4 * self.times.total_seconds)?;
         let duration = Duration::from_secs(seconds);
-        let longer = Timetable::new(Some(duration), &self.faults, self.release.is_some(), true).ok()?;
+        let longer = Timetable::new(Some(duration), &self.faults, self.release.is_some()).ok()?;
         let factor = longer.unbroken_seconds() as f64 / self.times.unbroken_seconds() as f64;
         Some(LongerTest { duration, factor: factor.floor() })
     }
@@ -132,7 +115,7 @@ impl Design<'_> {
                 Some(format!("The script gets {target}, and these files of its directory: {}.", files.join(", ")))
             }
             // The plan of a test has the requests.
-            (None, Ok(traffic)) => (!self.is_test() || traffic.is_tcp()).then(|| traffic.describe()),
+            (None, Ok(traffic)) => traffic.is_tcp().then(|| traffic.describe()),
             (None, Err(cause)) => Some(format!("The test sends no load and tests no work, because {cause}.")),
         });
         let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
@@ -153,13 +136,6 @@ impl Design<'_> {
                 .or_else(|| self.rollout_outage())
                 .map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")),
         );
-        if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.is_test()) {
-            lines.push(if self.has_growth_check() {
-                format!("The leak check sees only the working set and names no function, because {obstacle}.")
-            } else {
-                format!("The soak has no leak check, because {obstacle}, and podUsage covers at most {MAX_MEASURED_REPLICAS} replicas.")
-            });
-        }
         if self.workload.inspection_obstacle.is_none() && container::is_jvm_without_tmp(self.workload) {
             lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add --ignore heap.".into());
         }
@@ -225,16 +201,10 @@ impl Design<'_> {
 
     fn describe_faults(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        if self.options.faults.is_empty() && (!self.is_test() || self.release.is_some()) && self.has_load() {
+        if self.options.faults.is_empty() && self.release.is_some() && self.has_load() {
             lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
         }
-        if !self.faults.repeated.is_empty() && self.release.is_none() && !self.is_test() {
-            let Timetable { cycles, total_seconds, .. } = self.times;
-            let minutes = total_seconds.div_ceil(60);
-            let cycles = words::counted(cycles, "cycle");
-            lines.push(format!("The soak has {cycles} of faults, and takes about {minutes} minutes."));
-        }
-        if self.is_test() && !self.workload.can_restart() {
+        if !self.workload.can_restart() {
             lines.push(
                 "The test has no rolling restart, because a change of the template doesn't replace all pods.".into(),
             );
@@ -298,19 +268,12 @@ impl Design<'_> {
         actions
     }
 
-    fn commands(&self) -> Vec<String> {
+    pub(crate) fn commands(&self) -> Vec<String> {
         let (name, namespace) = (&self.name, &self.workload.namespace);
         let command = if self.schedule().is_some() { "trigger" } else { "wait" };
-        let effect = if self.release.is_some() {
-            "replaces the pods of the workload three times"
-        } else if self.faults.replaces_pods() {
-            "restarts the workload and deletes its pods"
-        } else {
-            "disturbs the pods"
-        };
         vec![
             "This manifest is for Git and for your own changes. To only get a verdict, use kubectl soak test.".into(),
-            format!("The soak {effect}. To start it, save it as soak.yaml, and then:"),
+            "To start it, save it as soak.yaml, and then:".into(),
             format!(
                 "  kubectl label namespace {namespace} soak.dev/injection=allowed --overwrite   # allows faults in this namespace"
             ),

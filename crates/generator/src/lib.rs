@@ -1,11 +1,10 @@
-//! Plans the test of a workload: its load, faults, monitors and checks. The operator, `kubectl soak test` and `init` all use it.
+//! Plans the test of a workload: its load, faults, monitors and checks. The operator and `kubectl soak init` use it.
 //!
 //! Facts about a [`Workload`] and the options go in, and a [`Soak`] with a typed spec and a plan comes out. `design` makes all decisions,
 //! `spec` turns them into a spec, and `hints` into words. This crate does no I/O and reads no clock.
 
 mod budgets;
 mod container;
-mod dependencies;
 mod design;
 mod faults;
 mod hints;
@@ -32,7 +31,7 @@ pub mod yaml;
 use design::Design;
 use soak_api::{
     SoakRunSpec,
-    spec::test::{TestOptions, WorkloadKind, name_fields},
+    spec::test::{SCHEDULER_ACCOUNT, TestOptions, WorkloadKind, name_fields},
     status::test_plan::TestPlan,
 };
 
@@ -58,20 +57,15 @@ impl Refusal {
     }
 }
 
-/// Use of a soak, on which its defaults depend.
-#[derive(Clone, Debug)]
-pub enum Purpose {
-    /// Manifest that a user keeps and edits, with the cron schedule that starts it.
-    Manifest { schedule: Option<String> },
-    /// Test that starts now.
-    Test {
-        /// End of the names of its objects, which makes them unique.
-        suffix: Option<String>,
-        /// Name of its service account, unless the test creates one.
-        service_account: Option<String>,
-        /// Whether it is compared with earlier runs.
-        has_baseline: bool,
-    },
+/// Circumstances of a soak that its options don't say.
+#[derive(Clone, Debug, Default)]
+pub struct Setting {
+    /// Name of its service account. Unset for a manifest that has its own.
+    pub service_account: Option<String>,
+    /// Cron schedule that starts the manifest.
+    pub schedule: Option<String>,
+    /// Whether it is compared with earlier runs.
+    pub has_baseline: bool,
 }
 
 /// Generated soak, without its roles.
@@ -80,7 +74,7 @@ pub struct Soak {
     pub name: String,
     pub spec: SoakRunSpec,
     pub plan: TestPlan,
-    /// Weaknesses of the workload, what the soak does, and how to start it.
+    /// The plan in words, and how to start the manifest.
     pub hints: Vec<String>,
     /// Comment with the hints.
     pub header: String,
@@ -89,10 +83,11 @@ pub struct Soak {
 }
 
 impl Soak {
-    pub fn new(workload: &Workload, options: &TestOptions, purpose: &Purpose) -> Result<Self, Refusal> {
-        let design = Design::new(workload, options, purpose).map_err(Refusal)?;
+    pub fn new(workload: &Workload, options: &TestOptions, setting: &Setting) -> Result<Self, Refusal> {
+        let design = Design::new(workload, options, setting).map_err(Refusal)?;
         let (spec, comments) = spec::build(&design);
-        let (plan, hints) = (design.plan(), design.hints());
+        let plan = design.plan();
+        let hints = [describe_plan(&plan), design.commands()].concat();
         let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
         let comment = |line: &String| format!("# {}\n", yaml::on_one_line(line));
         let header = [&title].into_iter().chain(&hints).map(comment).collect();
@@ -102,7 +97,10 @@ impl Soak {
             .as_ref()
             .map(|script| yaml::config_map(&design.script_name(), &workload.namespace, &script.files));
         let object = yaml::Object { name: &design.name, namespace: &workload.namespace, schedule: design.schedule() };
-        let scheduler = format!("soak-{}-scheduler", design.name);
+        let scheduler = match &setting.service_account {
+            Some(_) => SCHEDULER_ACCOUNT.to_owned(),
+            None => format!("soak-{}-scheduler", design.name),
+        };
         let manifest = files.unwrap_or_default() + &object.render(&spec, &scheduler, &comments) + &footer;
         Ok(Self { name: design.name, spec, plan, hints, header, manifest })
     }

@@ -16,14 +16,14 @@ use super::{workload::Strategy, *};
 use soak_api::spec::test::{NamedValue, WorkloadRef};
 use soak_plan::Plan;
 
-const MANIFEST: Purpose = Purpose::Manifest { schedule: None };
+const MANIFEST: Setting = Setting::Manifest { schedule: None };
 
-fn test() -> Purpose {
-    Purpose::Test { suffix: Some("x1".into()), service_account: None, has_baseline: false }
+fn test() -> Setting {
+    Setting::Test { suffix: Some("x1".into()), service_account: None, has_baseline: false }
 }
 
-fn nightly() -> Purpose {
-    Purpose::Manifest { schedule: Some("0 2 * * *".into()) }
+fn nightly() -> Setting {
+    Setting::Manifest { schedule: Some("0 2 * * *".into()) }
 }
 
 pub(crate) fn list(items: &str) -> Vec<String> {
@@ -106,8 +106,8 @@ pub(crate) fn serving(ports: &Value) -> Workload {
 }
 
 /// Returns the manifest, which must be valid and have the typed spec, and the hints.
-fn generate_for(purpose: &Purpose, workload: &Workload, options: &TestOptions) -> (Value, String) {
-    let soak = Soak::new(workload, options, purpose).unwrap();
+fn generate_for(setting: &Setting, workload: &Workload, options: &TestOptions) -> (Value, String) {
+    let soak = Soak::new(workload, options, setting).unwrap();
     let manifest = documents(&(soak.header + &soak.manifest)).pop().unwrap();
     let spec = manifest.pointer("/spec/runTemplate/spec").unwrap_or(&manifest["spec"]);
     assert_eq!(json!(typed::<SoakRunSpec>(spec.clone())), json!(soak.spec));
@@ -526,7 +526,7 @@ fn script_arrives_unchanged_with_its_files() {
 fn wrong_arguments_name_cure() {
     let error = |options: TestOptions| refusal(&shop(), &options);
     assert_eq!(error(options("30s")), "--duration: must be at least 2m");
-    let schedule = Purpose::Manifest { schedule: Some("nightly".into()) };
+    let schedule = Setting::Manifest { schedule: Some("nightly".into()) };
     assert!(Soak::new(&shop(), &options("5m"), &schedule).err().unwrap().0.starts_with("--schedule: "));
     for valid in ["deployment/a", "deploy/a", "deployments.apps/a", "sts/a", "StatefulSet/a", "ds/a"] {
         assert!(valid.parse::<WorkloadRef>().is_ok(), "{valid}");

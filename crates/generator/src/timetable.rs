@@ -122,12 +122,12 @@ impl Needs {
         self.periods.count * period + cycles * (self.clients + self.network) + calm_end + self.fixed
     }
 
-    /// Returns the default of a manifest.
+    /// Returns the default of a release, and of a test without repeated faults.
     const fn usual(&self) -> u64 {
         self.duration_with(self.periods.usual_seconds, CYCLES)
     }
 
-    /// Returns the default of a test, which has one cycle.
+    /// Returns the default with repeated faults, which has one cycle.
     const fn short(&self) -> u64 {
         (self.calm + self.cycle + self.fixed).next_multiple_of(60)
     }
@@ -155,10 +155,9 @@ impl Timetable {
         duration: Option<Duration>,
         faults: &Faults,
         is_release: bool,
-        is_test: bool,
     ) -> Result<Self, Duration> {
         let needs = Needs::new(faults, is_release);
-        let default = if is_test && !is_release && needs.cycle > 0 { needs.short() } else { needs.usual() };
+        let default = if !is_release && needs.cycle > 0 { needs.short() } else { needs.usual() };
         let total_seconds = duration.map_or(default, |duration| duration.as_std().as_secs());
         if total_seconds < needs.minimum() {
             return Err(Duration::from_secs(needs.minimum()));

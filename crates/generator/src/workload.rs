@@ -6,7 +6,7 @@ use k8s_openapi::{
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
         core::v1::{
-            ConfigMap, Container, LimitRange, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements,
+            Container, LimitRange, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements,
             Service,
         },
         networking::v1::NetworkPolicy,
@@ -17,7 +17,7 @@ use k8s_openapi::{
 use kube::core::SelectorExt;
 
 use crate::{
-    Refusal, Routes, TestOptions, WorkloadKind, budgets, container, dependencies, openapi::Document, ports, quota,
+    Refusal, Routes, TestOptions, WorkloadKind, budgets, container, openapi::Document, ports, quota,
     requests::encode_path,
 };
 use soak_api::{
@@ -162,8 +162,6 @@ pub struct Workload {
     pub running_spec: Option<PodSpec>,
     /// Name of the main container, if the options select one.
     pub selected_container: Option<String>,
-    /// ConfigMaps in the environment of the main container.
-    pub config_maps: Vec<ConfigMap>,
     /// Reason why a `podLeaks` monitor can't inspect the pods.
     pub inspection_obstacle: Option<String>,
     /// Whether a `podUsage` monitor can take its place.
@@ -196,7 +194,6 @@ impl Workload {
             neighbors: Vec::new(),
             running_spec: None,
             selected_container: None,
-            config_maps: Vec::new(),
             inspection_obstacle: None,
             can_read_usage: true,
             network_mode: NetworkMode::EphemeralContainer,
@@ -211,11 +208,6 @@ impl Workload {
     pub fn select_container(&mut self, options: &TestOptions) -> Result<(), Refusal> {
         self.selected_container = container::select(self, options).map_err(Refusal)?;
         Ok(())
-    }
-
-    /// Returns the names of the ConfigMaps in the environment of the main container.
-    pub fn config_map_names(&self) -> BTreeSet<&str> {
-        self.container().into_iter().flat_map(dependencies::config_maps).collect()
     }
 
     /// Returns the selectors of the Services that select the pods.

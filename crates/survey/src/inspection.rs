@@ -41,8 +41,11 @@ impl Survey<'_> {
 
     /// Returns whether a `podUsage` monitor would have its permission. The roles that a user prints contain it.
     pub(crate) async fn can_read_usage(&self) -> bool {
-        self.reader == Reader::User
-            || self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await
+        match self.reader {
+            Reader::User => true,
+            Reader::ForTestAccount => false,
+            Reader::ServiceAccount => self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await,
+        }
     }
 
     fn on_pods(&self, verb: &str, subresource: &str) -> Permission {
@@ -56,6 +59,10 @@ impl Survey<'_> {
     /// Returns why a pod refuses an ephemeral container in a dry run. Its security context defaults to that of the main container.
     async fn try_container(&self, workload: &Workload, pod: Option<&Pod>, security: Option<Value>) -> Option<String> {
         if !self.may(self.on_pods("patch", "ephemeralcontainers")).await {
+            // Without a dry run, assume Pod Security `restricted`, which admits only the inspector.
+            if self.reader == Reader::ForTestAccount {
+                return security.map(|_| "you can't check whether the pods accept containers with NET_ADMIN".into());
+            }
             // Users can grant only the permissions that they have.
             let subject = if self.reader == Reader::User { "you can't grant" } else { "the service account lacks" };
             return Some(format!("{subject} the permission to patch pods/ephemeralcontainers"));

@@ -12,7 +12,7 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
-        core::v1::{ConfigMap, Pod},
+        core::v1::Pod,
     },
     apimachinery::pkg::apis::meta::v1::LabelSelector,
 };
@@ -67,6 +67,8 @@ pub struct Limits {
 pub enum Reader {
     /// A user, who then grants the test its permissions.
     User,
+    /// A user who prints a test for the service account `soak-test`, and needn't have its permissions.
+    ForTestAccount,
     /// The service account that runs the test.
     ServiceAccount,
 }
@@ -95,9 +97,6 @@ impl Survey<'_> {
         }
         workload.routes = routes::read(&self.client, self.namespace).await?;
         workload.neighbors = self.find_neighbors(&workload).await?;
-        if self.reader == Reader::User {
-            workload.config_maps = self.read_environment(&workload).await;
-        }
         let pod = self.find_pod(&workload).await?;
         workload.inspection_obstacle = self.find_obstacle(&workload, pod.as_ref()).await;
         workload.can_read_usage = workload.inspection_obstacle.is_none() || self.can_read_usage().await;
@@ -172,15 +171,6 @@ impl Survey<'_> {
 
     async fn list_if_allowed<K: Listed>(&self, parameters: ListParams) -> Result<Vec<K>, ApiFailure> {
         self.list(parameters).await.or_else(unless_transient)
-    }
-
-    /// Returns the ConfigMaps in the environment of the main container. They only add suggestions, so errors don't matter.
-    async fn read_environment(&self, workload: &Workload) -> Vec<ConfigMap> {
-        let mut all = Vec::new();
-        for name in workload.config_map_names() {
-            all.extend(self.api::<ConfigMap>().get(name).await);
-        }
-        all
     }
 
     /// Returns one of the pods, if they can be listed.

@@ -13,7 +13,7 @@ async fn generated_soak_has_all_permissions_and_tests_its_faults() {
     create_secret(&namespace).await;
     namespace.apply(workload("StatefulSet", "db", "trap exit TERM; sleep 999 & wait")).await;
     let (manifests, hints) = soak(&namespace, &["init", "sts/db", "--duration=2m"]);
-    assert!(hints.contains("only one replica") && hints.contains("no Service selects"), "{hints}");
+    assert!(hints.contains("(1 pod, container main") && hints.contains("no Service selects"), "{hints}");
     assert!(soak(&namespace, &["init", "deployment/db"]).1.contains("Deployment db not found"));
 
     allow_faults(&namespace).await;

@@ -78,13 +78,13 @@ async fn test_needs_consent_label_and_operator_and_then_succeeds_alone() {
     create_secret(&namespace).await;
     namespace.apply(workload("Deployment", "shop", IDLE)).await;
     let test = |name, more: &[&str]| Test::start(&namespace, name, &[&["deploy/shop", "--duration=2m"], more].concat());
+    test("alone", &["--yes", "--allow-faults"]).expect(1, "no operator works for namespace").await;
+    let _operator = start_operator(&namespace);
     test("unasked", &["--allow-faults"]).expect(2, &format!("namespace {}.", namespace.name)).await;
     test("unlabeled", &["--yes"]).expect(1, &format!("Fix: kubectl label namespace {}", namespace.name)).await;
-    test("alone", &["--yes", "--allow-faults"]).expect(1, "no operator works for namespace").await;
     assert_eq!((runs(&namespace).await.len(), count_roles(&namespace).await), (0, 0));
 
-    let _operator = start_operator(&namespace);
-    let first = test("first", &["--yes"]);
+    let first = test("first", &["--yes", "--allow-faults"]);
     let name = wait_for_step(&namespace, "serve").await;
     test("second", &["--yes"]).expect(1, &format!("the soak {name} of Deployment shop is still active")).await;
     let verdict = first.expect(0, "  ok       kill").await;

@@ -108,7 +108,7 @@ pub struct LongerTest {
 }
 
 impl TestPlan {
-    /// Returns the plan of a run: that of the operator, or else the one that the plugin has put into an annotation.
+    /// Returns the plan of a run: that of the operator, or else the one in an annotation, where runs up to format 7 can have it.
     pub fn for_run(planned: Option<Box<Self>>, annotations: &BTreeMap<String, String>) -> Option<Box<Self>> {
         let read = |name: &str| annotations.get(name).filter(|text| text.len() <= MAX_ANNOTATION);
         let mut plan: Box<Self> = planned.or_else(|| serde_json::from_str(read(label::TEST_PLAN)?).ok())?;

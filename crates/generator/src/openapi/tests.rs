@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Document, Limits, reduce};
 use crate::{
-    Purpose, Soak, TestOptions, Workload,
+    Setting, Soak, TestOptions, Workload,
     tests::{generate, list, manifest, refusal, shop, values},
 };
 use soak_api::spec::test::{Method, parse_key};
@@ -319,6 +319,6 @@ fn operator_refuses_small_document_whose_references_describe_too_much() {
     document["item"] = json!({"get": {"parameters": parameters}});
     let description = Document::parse(document.to_string().as_bytes(), Limits::OPERATOR).ok();
     let soak =
-        Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Purpose::Manifest { schedule: None });
+        Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::Manifest { schedule: None });
     assert!(soak.err().unwrap().0.contains("too many operations and parameters"));
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{Builder, fault_phases, phases::REPLACE, release_phases};
-use crate::{Design, Purpose, options::OptionsExt, release::Release};
+use crate::{Design, options::OptionsExt, release::Release};
 use soak_api::{
     Duration, format,
     spec::criteria::{self, Check, ComparedWith, Criteria, During, Outside, Percentile, Statistic},
@@ -65,7 +65,7 @@ impl Builder<'_> {
         if design.has_growth_check() && !design.options.ignores("memory") {
             checks.push(self.check_growth());
         }
-        if matches!(design.purpose, Purpose::Test { has_baseline: true, .. }) {
+        if design.setting.has_baseline {
             checks.push(self.compare_with_baseline());
         }
         let omitted: usize = design.traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
@@ -119,12 +119,7 @@ impl Builder<'_> {
         let traffic = traffic.as_ref().ok().filter(|_| workload.script.is_none());
         let of_probe = traffic.and_then(|it| it.timeout_seconds.try_into().ok()).map(Duration::from_secs);
         let Some(limit) = options.max_latency.or(of_probe) else {
-            let suggestion = crate::yaml::render(&[latency(Statistic::P99, Duration::from_secs(1), &excused)]);
-            for line in
-                ["To limit the latency in each minute, set your own threshold."].into_iter().chain(suggestion.lines())
-            {
-                self.comments.add_after("criteria/checks/errors", line);
-            }
+            self.comment("criteria/checks/errors", "To also limit the latency in each minute, add --max-latency.");
             return vec![errors];
         };
         if release.is_some() {

@@ -18,7 +18,7 @@ use soak_api::{
     spec::{
         failureinjection::{Recovery, TargetOrder, TargetSelector},
         fault::{ClientBehavior, ConnectionFault},
-        phase::{FaultPolicy, Repair, RepairStrategy},
+        phase::{FaultPolicy, Repair},
         step::SleepStep,
     },
 };
@@ -96,7 +96,7 @@ impl Builder<'_> {
     }
 
     pub(super) fn repair(&self) -> Option<Box<Repair>> {
-        let repair = Repair { replace_pods_of: self.workload_ref(), strategy: Some(RepairStrategy::Careful) };
+        let repair = Repair { replace_pods_of: self.workload_ref(), strategy: None };
         self.design.repairs().then(|| repair.into())
     }
 
@@ -113,11 +113,7 @@ impl Builder<'_> {
     /// Returns the fields of a `network` fault for all connections that the pods open.
     pub(super) fn network(&self, connections: ConnectionFault) -> Value {
         let mode = self.design.workload.network_mode.to_string();
-        let mut network = json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode});
-        if self.design.faults.outage.is_some() {
-            network["countTraffic"] = true.into();
-        }
-        network
+        json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode, "countTraffic": true})
     }
 
     fn fault_step(&self, fault: &Fault) -> Step {
@@ -126,10 +122,10 @@ impl Builder<'_> {
             Action::Connections(connections) => {
                 template["network"] = self.network(connections);
                 // Dead connections last until the load has recovered.
-                if connections != ConnectionFault::Dead {
-                    template["duration"] = json!(OUTAGE);
-                } else if self.design.faults.outage.is_some() {
+                if connections == ConnectionFault::Dead {
                     template["recovery"]["examine"] = true.into();
+                } else {
+                    template["duration"] = json!(OUTAGE);
                 }
             }
             Action::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),

@@ -11,7 +11,7 @@ mod phases;
 mod release_phases;
 mod steps;
 
-use crate::{Design, Purpose, yaml::Comments};
+use crate::{Design, yaml::Comments};
 use soak_api::{
     Duration, SoakRunSpec,
     spec::{
@@ -37,10 +37,7 @@ struct Builder<'a> {
 }
 
 pub(crate) fn build(design: &Design<'_>) -> (SoakRunSpec, Comments) {
-    let service_account = match design.purpose {
-        Purpose::Test { service_account: Some(existing), .. } => existing.clone(),
-        _ => format!("soak-{}", design.name),
-    };
+    let service_account = design.setting.service_account.clone().unwrap_or_else(|| format!("soak-{}", design.name));
     let mut builder = Builder { design, service_account, comments: Comments::default() };
     builder.comment("serviceAccountName", "After you change this spec, `kubectl soak rbac -f` prints the roles again.");
     builder.comment("snapshots", "The report names the tested images.");

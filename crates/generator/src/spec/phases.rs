@@ -8,9 +8,7 @@ use super::{
 };
 use crate::{
     Design,
-    dependencies::{self, Peer},
     neighbors::OwnService,
-    yaml,
 };
 use soak_api::{
     Duration, Phase, Step,
@@ -65,8 +63,6 @@ impl Builder<'_> {
         };
         if !faults.repeated.is_empty() {
             all.extend(self.fault_phases(first, last));
-        } else if release.is_none() {
-            self.suggest_slow_dependencies();
         }
         all.extend(self.replace_pods(last));
         if let Some(release) = release {
@@ -125,31 +121,6 @@ impl Builder<'_> {
         };
         let kill = soak_api::spec::fault::PodKillFault { within_budget: count > 1, ..Default::default() };
         steps::inject(name, json!({"target": target, "podKill": kill, "recovery": recovery}))
-    }
-
-    /// Adds a phase for each dependency as a comment.
-    fn suggest_slow_dependencies(&mut self) {
-        for dependency in dependencies::find(self.design.workload) {
-            let (peer, mut network) = match &dependency.peer {
-                Peer::Host { name } => (name, json!({"peerHosts": [escape(name)]})),
-                Peer::Service { name, namespace: None } => (name, json!({"peerService": {"name": name}})),
-                Peer::Service { name, namespace } => {
-                    (name, json!({"peerService": {"name": name, "namespace": namespace}}))
-                }
-            };
-            network["delay"] = "200ms".into();
-            let (name, target) =
-                (format!("slow-{}", dependency.name), TargetSelector { percent: Some(100), ..self.pods() });
-            let step = steps::inject(&name, json!({"target": target, "network": network, "duration": "30s"}));
-            let intro = format!(
-                "Next step: {} names {peer}. This phase makes it 200 ms slower, if your cluster has the helpers on nodes.",
-                dependency.variable
-            );
-            let suggestion = yaml::render(&[phase(&name, None, vec![step])]);
-            for line in [intro.as_str()].into_iter().chain(suggestion.lines()) {
-                self.comments.add_after("phases/serve", line);
-            }
-        }
     }
 }
 

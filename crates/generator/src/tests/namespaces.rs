@@ -62,8 +62,8 @@ fn strict_test_refuses_only_what_permissions_or_policies_rule_out() {
 #[test]
 fn digest_of_plan_follows_requests_and_faults_but_not_name() {
     let digest = |workload: &Workload, options: &TestOptions, suffix: &str| {
-        let purpose = Purpose::Test { suffix: Some(suffix.into()), service_account: None, has_baseline: false };
-        Soak::new(workload, options, &purpose).unwrap().plan.digest.unwrap()
+        let setting = Setting::Test { suffix: Some(suffix.into()), service_account: None, has_baseline: false };
+        Soak::new(workload, options, &setting).unwrap().plan.digest.unwrap()
     };
     let agreed = digest(&shop(), &items(), "a");
     assert_eq!(digest(&shop(), &items(), "b"), agreed);
@@ -77,9 +77,9 @@ fn test_can_have_baseline() {
     let run: SoakRunSpec = typed(json!({
         "serviceAccountName": "a", "criteria": {"baseline": {"run": "yesterday"}},
     }));
-    let purpose = Purpose::Test { suffix: None, service_account: Some("a".into()), has_baseline: true };
+    let setting = Setting::Test { suffix: None, service_account: Some("a".into()), has_baseline: true };
     for options in [items(), TestOptions { rate: Some(0), ..items() }, release(None)] {
-        let planned = Soak::new(&shop(), &options, &purpose).unwrap().spec;
+        let planned = Soak::new(&shop(), &options, &setting).unwrap().spec;
         Plan::parse(&soak_plan::run::test::merge(&run, planned)).unwrap();
     }
 }

@@ -65,9 +65,9 @@ fn cases() -> Vec<(&'static str, Workload, TestOptions)> {
 #[test]
 fn specs_equal_their_snapshots() {
     for (name, workload, options) in cases() {
-        let purpose = if name.starts_with("scheduled") { nightly() } else { MANIFEST };
-        generate_for(&purpose, &workload, &options);
-        let spec = json!(Soak::new(&workload, &options, &purpose).unwrap().spec);
+        let setting = if name.starts_with("scheduled") { nightly() } else { MANIFEST };
+        generate_for(&setting, &workload, &options);
+        let spec = json!(Soak::new(&workload, &options, &setting).unwrap().spec);
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("snapshots/{name}.json"));
         if env::var_os("SOAK_TEST_UPDATE").is_some() {
             fs::create_dir_all(path.parent().unwrap()).unwrap();

@@ -360,7 +360,6 @@ pub(super) struct HistoryOptions {
 /// Options of `init`.
 #[derive(Debug, Args)]
 #[command(mut_args = check_values)]
-#[command(mut_arg("duration", |it| it.help(INIT_DURATION)), mut_arg("faults", |it| it.help(INIT_FAULTS)))]
 pub(super) struct InitOptions {
     /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
     pub(super) workload: WorkloadRef,
@@ -369,13 +368,10 @@ pub(super) struct InitOptions {
     /// Cron schedule in UTC, such as "0 2 * * *". With it, the soak is a `SoakSchedule`.
     #[arg(long, value_name = "CRON")]
     pub(super) schedule: Option<String>,
-    /// Print a few lines with `spec.test`, which the operator plans again for each run. It has the defaults of the command test.
+    /// Print a few lines with `spec.test`, which the operator plans again for each run.
     #[arg(long)]
     pub(super) short: bool,
 }
-
-const INIT_DURATION: &str = "Duration of the run. A longer one finds slower leaks, and repeats the faults more often. All faults need 8m. Defaults to 5m, to about 16m with --faults all, and to about 10m with --new-image";
-const INIT_FAULTS: &str = "Faults, separated by commas: all, stall, reset, dead-connections, burst, abort, connect-and-close, unknown-paths, restart and kill. A minus leaves one out, as in all,-burst. Defaults to restart,kill, and to no fault with --new-image";
 
 /// Options of `rbac`.
 #[derive(Debug, Args)]

@@ -2,14 +2,16 @@
 
 use std::{collections::BTreeSet, process::ExitCode};
 
+use k8s_openapi::api::{core::v1::ServiceAccount, rbac::v1::Role};
 use kube::Api;
+use serde_json::Value;
 
 use super::arguments::{ClusterOptions, InitOptions, RbacOptions};
 use crate::{
     access::{self, Account, Kinds, Target},
     cluster::{Cluster, ClusterError},
     error::CliError,
-    init::{Shape, ShortForm, Source},
+    init::{ShortForm, Source},
     input::{
         manifest::{self, Manifest},
         runs::{self, Templates},
@@ -19,14 +21,15 @@ use crate::{
 };
 use soak_api::{
     SoakRunSpec, SoakTemplate,
-    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT, WorkloadRef},
+    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT},
 };
-use soak_generator::{Purpose, Soak, yaml};
-use soak_net::cluster::access::missing_permissions;
+use soak_generator::{Setting, Soak, yaml};
+use soak_net::cluster::access::{Permission, missing_permissions};
 use soak_plan::{
-    permissions::{Necessity, Requirement},
+    permissions::{self, Necessity, Requirement},
     schedule::CronSchedule,
 };
+use soak_survey::Reader;
 
 /// Prints the service accounts and roles that the objects in files need.
 pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Result<ExitCode, CliError> {
@@ -47,50 +50,41 @@ pub(super) async fn rbac(connection: ClusterOptions, options: RbacOptions) -> Re
     Ok(ExitCode::SUCCESS)
 }
 
-/// Soak for a workload, with its roles.
-pub(super) struct Generated {
-    pub(super) soak: Soak,
-    pub(super) roles: String,
+/// Prints the test of a workload, and the commands that start it.
+pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
+    if options.short {
+        return Box::pin(print_short_form(cluster, options)).await;
+    }
+    let InitOptions { workload, shape, schedule, .. } = options;
+    let has_account = has_test_account(cluster).await;
+    let reader = if has_account { Reader::ForTestAccount } else { Reader::User };
+    let operator_arguments = super::doctor::operator_arguments(cluster).await;
+    let workload = Box::pin(shape.read(cluster, workload, &operator_arguments, reader)).await?;
+    let service_account = has_account.then(|| TEST_ACCOUNT.to_owned());
+    let setting = Setting { service_account, schedule: schedule.clone(), has_baseline: false };
+    let soak = Soak::new(&workload, &shape.options, &setting)?;
+    let roles = if has_account { String::new() } else { render_roles(cluster, &soak).await? };
+    print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
+    soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
+    Ok(ExitCode::SUCCESS)
 }
 
-/// Generates a soak. `operator_arguments` are those that the user can see.
-pub(super) async fn generate(
-    cluster: &Cluster,
-    workload: &WorkloadRef,
-    shape: &Shape,
-    purpose: &Purpose,
-    operator_arguments: &[String],
-) -> Result<Generated, CliError> {
-    let workload = Box::pin(shape.read(cluster, workload, operator_arguments)).await?;
-    let soak = Soak::new(&workload, &shape.options, purpose)?;
+async fn render_roles(cluster: &Cluster, soak: &Soak) -> Result<String, CliError> {
     let manifests = manifest::parse("the soak", &soak.manifest)?;
-    let (mut accounts, kinds) = read_accounts(&manifests, Some(cluster), &Target::default()).await?;
-    if matches!(purpose, Purpose::Test { .. }) {
-        for account in &mut accounts {
-            drop_ungrantable(cluster, account, &kinds).await;
-        }
-    }
+    let (accounts, kinds) = read_accounts(&manifests, Some(cluster), &Target::default()).await?;
     let roles = access::render(&accounts, &kinds);
     if roles.contains("nodes/proxy") {
         warn(format_args!(
             "warning: without ephemeral containers and metrics-server, the leak check needs the far-reaching permission nodes/proxy"
         ));
     }
-    Ok(Generated { soak, roles })
+    Ok(roles)
 }
 
-/// Prints a soak for a workload, and the commands that start it.
-pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
-    if options.short {
-        return Box::pin(print_short_form(cluster, options)).await;
-    }
-    let purpose = Purpose::Manifest { schedule: options.schedule.clone() };
-    let operator_arguments = super::doctor::operator_arguments(cluster).await;
-    let Generated { soak, roles } =
-        Box::pin(generate(cluster, &options.workload, &options.shape, &purpose, &operator_arguments)).await?;
-    print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;
-    soak.hints.iter().for_each(|hint| warn(format_args!("{hint}")));
-    Ok(ExitCode::SUCCESS)
+/// Returns whether the account for tests exists. One with a Role of its name is that of `init` for a workload with the name `test`.
+pub(super) async fn has_test_account(cluster: &Cluster) -> bool {
+    cluster.api::<ServiceAccount>().get_metadata(TEST_ACCOUNT).await.is_ok()
+        && cluster.api::<Role>().get_metadata(TEST_ACCOUNT).await.is_err()
 }
 
 async fn print_short_form(cluster: &Cluster, options: &InitOptions) -> Result<ExitCode, CliError> {
@@ -111,14 +105,19 @@ async fn print_short_form(cluster: &Cluster, options: &InitOptions) -> Result<Ex
     Ok(ExitCode::SUCCESS)
 }
 
-/// Removes the optional requirements that the user doesn't meet. Users can grant only the permissions that they have.
-async fn drop_ungrantable(cluster: &Cluster, account: &mut Account, kinds: &Kinds) {
+/// Returns a service account with those rules of the account for tests that the user may grant. It needs the others in any case.
+pub(super) async fn temporary_account(cluster: &Cluster, name: &str) -> Result<Vec<Value>, CliError> {
+    let (mut requirements, namespace) = (permissions::for_temporary_account(), cluster.namespace());
+    let kinds = Kinds::discover(&cluster.client(), requirements.known.iter()).await;
     let is_optional = |it: &Requirement| matches!(it.necessity, Necessity::Optional(_));
-    let permissions = |it: &Requirement| kinds.permissions(it, &account.namespace);
-    let known = &mut account.requirements.known;
-    let optional: BTreeSet<_> = known.iter().filter(|it| is_optional(it)).flat_map(permissions).collect();
+    let permissions = |it: &Requirement| kinds.permissions(it, namespace);
+    let optional: BTreeSet<_> = requirements.known.iter().filter(|it| is_optional(it)).flat_map(permissions).collect();
     let missing = missing_permissions(&cluster.client(), &Vec::from_iter(optional)).await.unwrap_or_default();
-    known.retain(|it| !is_optional(it) || permissions(it).iter().all(|permission| !missing.contains(permission)));
+    // Nobody has seen these roles, so they never reach beyond the namespace, as `nodes/proxy` would.
+    let is_granted = |permission: &Permission| !missing.contains(permission) && permission.namespace.is_some();
+    requirements.known.retain(|it| !is_optional(it) || permissions(it).iter().all(is_granted));
+    let account = Account { namespace: namespace.into(), name: name.into(), role: name.into(), requirements };
+    Ok(manifest::parse("the roles", &access::render(&[account], &kinds))?.into_iter().map(|it| it.value).collect())
 }
 
 async fn read_accounts(

@@ -52,8 +52,9 @@ impl Shape {
         cluster: &Cluster,
         workload: &WorkloadRef,
         operator_arguments: &[String],
+        reader: Reader,
     ) -> Result<Workload, CliError> {
-        let survey = survey(cluster, operator_arguments);
+        let survey = survey(cluster, operator_arguments, reader);
         let workload = Box::pin(survey.read(workload, &self.options)).await?;
         let description = openapi::read(&survey, &workload, self).await?;
         Ok(Workload { description, script: self.read_script()?, ..workload })
@@ -61,7 +62,7 @@ impl Shape {
 
     /// Reads the OpenAPI spec. Also fails if the workload doesn't exist.
     pub async fn read_openapi(&self, cluster: &Cluster, workload: &WorkloadRef) -> Result<Option<Document>, CliError> {
-        let survey = survey(cluster, &[]);
+        let survey = survey(cluster, &[], Reader::User);
         let workload = Box::pin(survey.read_with_services(workload, &self.options)).await?;
         openapi::read(&survey, &workload, self).await
     }
@@ -73,17 +74,19 @@ impl Shape {
     }
 }
 
-/// Returns a survey with the permissions of the user. Without the operator's arguments, it assumes their defaults.
-fn survey<'a>(cluster: &'a Cluster, operator_arguments: &[String]) -> Survey<'a> {
+/// Returns a survey with the permissions of the user. Without the operator's arguments, it assumes their defaults, or
+/// with the account for tests the usual installation, which has node helpers.
+fn survey<'a>(cluster: &'a Cluster, operator_arguments: &[String], reader: Reader) -> Survey<'a> {
     let value = |option: &str| operator_arguments.iter().find_map(|it| it.strip_prefix(option)?.strip_prefix('='));
     let number = |option, default| value(option).and_then(|it| it.parse().ok()).unwrap_or(default);
     let limits = Limits {
         allows_ephemeral_network: value("--injection-allow-ephemeral-network") != Some("false"),
-        has_node_helpers: value("--node-helper-namespace").is_some(),
+        has_node_helpers: value("--node-helper-namespace").is_some()
+            || operator_arguments.is_empty() && reader == Reader::ForTestAccount,
         max_targets: number("--injection-max-targets", 16),
         max_percent: number("--injection-max-percent", 100),
     };
-    Survey { client: cluster.client(), namespace: cluster.namespace(), reader: Reader::User, limits }
+    Survey { client: cluster.client(), namespace: cluster.namespace(), reader, limits }
 }
 
 impl From<Refusal> for CliError {

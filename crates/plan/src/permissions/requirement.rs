@@ -6,7 +6,7 @@ use soak_api::permission::Permission;
 use soak_expr::{Scope, render_json};
 
 /// API version and kind of the resource usage of pods.
-const POD_METRICS: (&str, &str) = ("metrics.k8s.io/v1beta1", "PodMetrics");
+pub(super) const POD_METRICS: (&str, &str) = ("metrics.k8s.io/v1beta1", "PodMetrics");
 /// Verbs that a role can't grant for single objects.
 pub(super) const VERBS_WITHOUT_NAME: [&str; 3] = ["create", "list", "watch"];
 

@@ -29,7 +29,7 @@ use soak_api::{
 use soak_engine::{Obstacle, Planning};
 use soak_expr::blocking::run_blocking;
 use soak_generator::{
-    Purpose, Refusal, Script, Soak, Tool, Workload,
+    Refusal, Script, Setting, Soak, Tool, Workload,
     openapi::{self, Document},
 };
 use soak_limits::{LIMITS, fair, memory};
@@ -140,12 +140,12 @@ async fn plan(ctx: &RunContext, run: &SoakRun) -> Result<Planned, Obstacle> {
     soak_generator::check_test(test).map_err(|refusal| invalid(planner.word(&refusal.0)))?;
     let required_label = planner.find_missing_label().await?;
     let workload = Box::pin(planner.read_workload()).await?;
-    let purpose = Purpose::Test {
-        suffix: None,
+    let setting = Setting {
+        schedule: None,
         service_account: Some(run.spec.service_account_name.clone()),
         has_baseline: run.spec.criteria.baseline.is_some(),
     };
-    let soak = run_blocking(|| Soak::new(&workload, &test.options, &purpose));
+    let soak = run_blocking(|| Soak::new(&workload, &test.options, &setting));
     let Soak { spec, mut plan, .. } = soak.map_err(|refusal| planner.refuse(&refusal))?;
     if test.agreed_plan.is_some() && test.agreed_plan != plan.digest {
         return Err(refused(format!(

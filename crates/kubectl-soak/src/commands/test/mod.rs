@@ -32,7 +32,6 @@ use soak_net::cluster::error::{ApiFailure, Class};
 const NO_CONSENT: u8 = 2;
 /// Time within which a working operator starts a run.
 const START_TIME: Duration = Duration::from_secs(15);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time for which the command tries to abort its run, the pause between two attempts, and the limit of each.
 const ABORT_TIME: Duration = Duration::from_mins(1);
 const ABORT_INTERVAL: Duration = Duration::from_secs(2);
@@ -95,17 +94,10 @@ pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode
 /// Creates the objects, and waits until an operator has started the run.
 async fn start(cluster: &Cluster, objects: &Objects<'_>) -> Result<(), CliError> {
     objects.create().await?;
-    let deadline = Instant::now() + START_TIME;
-    loop {
-        let run = cluster.get_run(&objects.run).await?;
-        if run.status.as_ref().is_some_and(|status| status.started_at.is_some() || status.phase.is_final()) {
-            return Ok(());
-        }
-        if Instant::now() >= deadline {
-            return doctor::check_start(&run);
-        }
-        sleep(POLL_INTERVAL).await;
+    if objects.wait_for_status(START_TIME, |status| status.started_at.is_some() || status.phase.is_final()).await {
+        return Ok(());
     }
+    doctor::check_start(&cluster.get_run(&objects.run).await?)
 }
 
 /// Waits for the verdict. The timeout and the first interrupt abort the run, and a second interrupt ends the wait.

@@ -6,18 +6,18 @@ use kube::{
     Api, ResourceExt,
     api::{ApiResource, DeleteParams, DynamicObject, PostParams, Preconditions},
     core::GroupVersionKind,
+    runtime::wait::await_condition,
 };
 use serde_json::Value;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use super::POLL_INTERVAL;
 use crate::{
     cluster::{self, Cluster, ClusterError},
     error::CliError,
     output::print::warn,
 };
 use soak_api::{
-    SoakRun,
+    RunState, SoakRun,
     names::{FINALIZER, label},
     records::digest,
     spec::{owner::Owner, test::TEST_ACCOUNT},
@@ -173,18 +173,24 @@ impl<'a> Objects<'a> {
 
     /// Deletes the roles as soon as the operator has reverted all faults and removed all pods. Otherwise, the next command deletes them.
     pub(super) async fn delete_roles_after_run(&self) {
-        let is_released = async {
-            loop {
-                match self.cluster.get_run(&self.run).await {
-                    Ok(run) if is_active(&run) || has_finalizer(&run) => sleep(POLL_INTERVAL).await,
-                    Ok(run) => return !needs_roles(&run),
-                    Err(error) => return matches!(error, ClusterError::NotFound { .. }),
-                }
-            }
+        self.wait_until(RELEASE_TIME, |run| !is_active(run) && !has_finalizer(run)).await;
+        let is_released = match self.cluster.get_run(&self.run).await {
+            Ok(run) => !needs_roles(&run),
+            Err(error) => matches!(error, ClusterError::NotFound { .. }),
         };
-        if timeout(RELEASE_TIME, is_released).await == Ok(true) {
+        if is_released {
             self.delete_roles(|_, run| run == self.run).await;
         }
+    }
+
+    /// Returns whether the status of the run has met a condition in time, or the run is gone.
+    pub(super) async fn wait_for_status(&self, limit: Duration, is_met: impl Fn(&RunState) -> bool) -> bool {
+        self.wait_until(limit, |run| run.status.as_ref().is_some_and(&is_met)).await
+    }
+
+    async fn wait_until(&self, limit: Duration, is_met: impl Fn(&SoakRun) -> bool) -> bool {
+        let waiting = await_condition(self.cluster.api(), &self.run, |run: Option<&SoakRun>| run.is_none_or(&is_met));
+        matches!(timeout(limit, Box::pin(waiting)).await, Ok(Ok(_)))
     }
 
     /// Deletes the objects that tests of the workload have created for their runs. The function gets each with the name of its run.

@@ -1,25 +1,17 @@
 //! The plan of a test, and the objects that start it.
 //!
-//! If the namespace has the service account for tests, the operator plans it, and the user needs only the role `edit`. Otherwise, the
-//! plugin plans it, and creates roles for it.
+//! The operator plans it in a dry run. If the namespace lacks the service account for tests, each run gets a temporary one.
 
 use std::time::Duration;
 
-use k8s_openapi::api::{
-    core::v1::{Namespace, ServiceAccount},
-    rbac::v1::Role,
-};
-use kube::{Api, ResourceExt};
-use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use serde_json::json;
 
-use super::{POLL_INTERVAL, START_TIME, objects::Objects};
+use super::{START_TIME, objects::Objects};
 use crate::{
     cluster::Cluster,
     commands::{doctor, rbac},
     error::CliError,
     init::{Shape, ShortForm, Source},
-    input::manifest,
 };
 use soak_api::{
     RunState,
@@ -28,13 +20,9 @@ use soak_api::{
     spec::test::{TEST_ACCOUNT, TestSpec, WorkloadRef},
     status::test_plan::TestPlan,
 };
-use soak_generator::Purpose;
 
-/// Label that an operator requires by default, and its option for another one.
-const DEFAULT_LABEL: &str = "soak.dev/injection=allowed";
-const LABEL_OPTION: &str = "--injection-namespace-label=";
-/// Time within which the operator has a plan.
-const PLANNING_TIME: Duration = Duration::from_secs(90);
+/// Further time within which the operator has a plan.
+const PLANNING_TIME: Duration = Duration::from_secs(75);
 /// Time after which the operator deletes a run that has only served to get the plan, if this command can't.
 const PLAN_TTL: &str = "5m";
 /// Time by which the test of a healthy service can exceed its plan, because it repeats faults or waits for timeouts.
@@ -51,13 +39,18 @@ pub(super) async fn prepare<'a>(
     shape: &Shape,
 ) -> Result<Prepared<'a>, CliError> {
     let suffix: String = std::iter::repeat_with(|| fastrand::digit(36)).take(5).collect();
-    let prepared = if has_test_account(cluster).await {
-        Box::pin(with_test_account(cluster, workload, shape, &suffix)).await?
-    } else {
-        Box::pin(with_own_roles(cluster, workload, shape, suffix)).await?
-    };
-    prepared.objects.check().await?;
-    Ok(prepared)
+    let form = ShortForm::read(cluster, workload, shape, Source::Copy).await?;
+    doctor::check_before_start(cluster).await?;
+    let start = Start { cluster, workload, form, has_account: rbac::has_test_account(cluster).await };
+    let name = soak_generator::short_name(&workload.name, Some(&suffix));
+    let preview = start.objects(&format!("{name}-plan"), None).await?;
+    preview.check().await?;
+    let plan = Box::pin(ask_for_plan(cluster, &preview)).await;
+    preview.discard().await;
+    let plan = plan?;
+    let objects = start.objects(&name, Some(plan.digest.clone().unwrap_or_default())).await?;
+    objects.check().await?;
+    Ok(Prepared { plan, objects })
 }
 
 /// Returns the duration of a test without its outages, if a timeout has no room for them.
@@ -66,84 +59,51 @@ pub(super) fn shorten(plan: &TestPlan, timeout: Option<soak_api::Duration>) -> O
     (timeout < duration + OVERTIME).then(|| soak_api::Duration::from_secs(duration.saturating_sub(outages).as_secs()))
 }
 
-/// Returns whether the account exists. One with a Role of its name is that of `init` for a workload with the name `test`.
-async fn has_test_account(cluster: &Cluster) -> bool {
-    cluster.api::<ServiceAccount>().get_metadata(TEST_ACCOUNT).await.is_ok()
-        && cluster.api::<Role>().get_metadata(TEST_ACCOUNT).await.is_err()
+/// Data that the dry run and the test share.
+struct Start<'a, 'b> {
+    cluster: &'a Cluster,
+    workload: &'b WorkloadRef,
+    form: ShortForm,
+    has_account: bool,
 }
 
-async fn with_test_account<'a>(
-    cluster: &'a Cluster,
-    workload: &WorkloadRef,
-    shape: &Shape,
-    suffix: &str,
-) -> Result<Prepared<'a>, CliError> {
-    let form = ShortForm::read(cluster, workload, shape, Source::Copy).await?;
-    doctor::check_before_start(cluster).await?;
-    let objects = |name: &str, agreed_plan: Option<String>| {
-        let (config_map, namespace) = (format!("soak-{name}"), cluster.namespace());
+impl<'a> Start<'a, '_> {
+    /// Returns a run with all that it needs. Without an agreed plan, it is a dry run.
+    async fn objects(&self, name: &str, agreed_plan: Option<String>) -> Result<Objects<'a>, CliError> {
+        let (own_name, namespace) = (format!("soak-{name}"), self.cluster.namespace());
+        let mut manifests = Vec::new();
         let mut spec = json!({"serviceAccountName": TEST_ACCOUNT});
+        if !self.has_account {
+            manifests = Box::pin(rbac::temporary_account(self.cluster, &own_name)).await?;
+            spec["serviceAccountName"] = json!(own_name);
+        }
         if agreed_plan.is_none() {
             (spec["dryRun"], spec["ttlAfterFinished"]) = (true.into(), PLAN_TTL.into());
         }
-        spec["test"] = json!(TestSpec { agreed_plan, ..form.with_config_map(&config_map) });
+        spec["test"] = json!(TestSpec { agreed_plan, ..self.form.with_config_map(&own_name) });
         let metadata = |name: &str| json!({"name": name, "namespace": namespace});
-        let files =
-            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata(&config_map), "data": form.files});
+        if !self.form.files.is_empty() {
+            manifests.push(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata(&own_name), "data": self.form.files}));
+        }
         let mut run = json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "SoakRun", "metadata": metadata(name), "spec": spec});
         run["metadata"]["annotations"][label::TEST_COMMAND] = command_line(namespace).into();
-        let manifests = (!form.files.is_empty()).then_some(files).into_iter().chain([run]);
-        Objects::new(cluster, workload.owner(), manifests.collect())
-    };
-    let name = soak_generator::short_name(&workload.name, Some(suffix));
-    let preview = objects(&format!("{name}-plan"), None);
-    preview.check().await?;
-    let plan = Box::pin(ask_for_plan(cluster, &preview)).await;
-    preview.discard().await;
-    let plan = plan?;
-    Ok(Prepared { objects: objects(&name, Some(plan.digest.clone().unwrap_or_default())), plan })
+        manifests.push(run);
+        Ok(Objects::new(self.cluster, self.workload.owner(), manifests))
+    }
 }
 
 /// Creates a dry run, and returns its plan.
 async fn ask_for_plan(cluster: &Cluster, preview: &Objects<'_>) -> Result<TestPlan, CliError> {
     preview.create().await?;
-    let start = Instant::now();
-    loop {
-        let run = cluster.get_run(&preview.run).await?;
-        if start.elapsed() > START_TIME {
-            doctor::check_start(&run)?;
-        }
-        match run.status {
-            Some(RunState { phase: RunPhase::Succeeded, test_plan: Some(plan), .. }) => return Ok(*plan),
-            Some(status) if status.phase.is_final() || start.elapsed() > PLANNING_TIME => {
-                return Err(CliError::InvalidWorkload(format!("the test can't start: {}", status.message)));
-            }
-            _ => sleep(POLL_INTERVAL).await,
-        }
+    let is_final = |status: &RunState| status.phase.is_final();
+    if !preview.wait_for_status(START_TIME, is_final).await {
+        doctor::check_start(&cluster.get_run(&preview.run).await?)?;
+        preview.wait_for_status(PLANNING_TIME, is_final).await;
     }
-}
-
-async fn with_own_roles<'a>(
-    cluster: &'a Cluster,
-    workload: &WorkloadRef,
-    shape: &Shape,
-    suffix: String,
-) -> Result<Prepared<'a>, CliError> {
-    let arguments = doctor::operator_arguments(cluster).await;
-    let purpose = Purpose::Test { suffix: Some(suffix), service_account: None, has_baseline: false };
-    let rbac::Generated { soak, roles } = rbac::generate(cluster, workload, shape, &purpose, &arguments).await?;
-    doctor::check_before_start(cluster).await?;
-    let manifests = manifest::parse("the soak", &format!("{roles}---\n{}", soak.manifest))?;
-    let mut manifests: Vec<Value> = manifests.into_iter().map(|it| it.value).collect();
-    if let Some(run) = manifests.last_mut() {
-        // A schedule with `spec.test` must wait for this run too.
-        run["spec"]["mutex"] = json!({"name": workload.mutex()});
-        let annotations = &mut run["metadata"]["annotations"];
-        annotations[label::TEST_COMMAND] = command_line(cluster.namespace()).into();
-        annotations[label::TEST_PLAN] = json!(soak.plan).to_string().into();
+    match cluster.get_run(&preview.run).await?.status.unwrap_or_default() {
+        RunState { phase: RunPhase::Succeeded, test_plan: Some(plan), .. } => Ok(*plan),
+        status => Err(CliError::InvalidWorkload(format!("the test can't start: {}", status.message))),
     }
-    let plan = TestPlan { required_label: find_missing_label(cluster, &arguments).await, ..soak.plan };
-    Ok(Prepared { plan, objects: Objects::new(cluster, workload.owner(), manifests) })
 }
 
 /// Returns this call without the options that only fit the machine or the job that has made it.
@@ -160,12 +120,4 @@ fn command_line(namespace: &str) -> String {
         }
     }
     format!("{} -n {namespace}", words.join(" "))
-}
-
-async fn find_missing_label(cluster: &Cluster, operator_arguments: &[String]) -> Option<String> {
-    let label = operator_arguments.iter().find_map(|it| it.strip_prefix(LABEL_OPTION)).unwrap_or(DEFAULT_LABEL);
-    let (key, value) = label.split_once('=')?;
-    // Tenants can't always read their namespace. The operator then refuses the faults.
-    let namespace = Api::<Namespace>::all(cluster.client()).get_metadata(cluster.namespace()).await.ok()?;
-    namespace.labels().get(key).is_none_or(|own| own != value).then(|| label.to_owned())
 }
