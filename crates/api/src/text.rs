@@ -90,11 +90,7 @@ pub fn first_sentence(message: &str) -> &str {
 
 /// Returns a word that a shell reads as one argument.
 pub fn quote_for_shell(word: &str) -> String {
-    if !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "=,.-_:/@+".contains(c)) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+    shlex::Quoter::new().allow_nul(true).quote(word).unwrap_or_default().into_owned()
 }
 
 #[cfg(test)]

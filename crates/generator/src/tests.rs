@@ -16,14 +16,14 @@ use super::{workload::Strategy, *};
 use soak_api::spec::test::{NamedValue, WorkloadRef};
 use soak_plan::Plan;
 
-const MANIFEST: Setting = Setting::Manifest { schedule: None };
+const MANIFEST: Setting = Setting { service_account: None, schedule: None, has_baseline: false };
 
 fn test() -> Setting {
-    Setting::Test { suffix: Some("x1".into()), service_account: None, has_baseline: false }
+    Setting { service_account: Some("soak-test".into()), ..MANIFEST }
 }
 
 fn nightly() -> Setting {
-    Setting::Manifest { schedule: Some("0 2 * * *".into()) }
+    Setting { schedule: Some("0 2 * * *".into()), ..MANIFEST }
 }
 
 pub(crate) fn list(items: &str) -> Vec<String> {
@@ -526,7 +526,7 @@ fn script_arrives_unchanged_with_its_files() {
 fn wrong_arguments_name_cure() {
     let error = |options: TestOptions| refusal(&shop(), &options);
     assert_eq!(error(options("30s")), "--duration: must be at least 2m");
-    let schedule = Setting::Manifest { schedule: Some("nightly".into()) };
+    let schedule = Setting { schedule: Some("nightly".into()), ..MANIFEST };
     assert!(Soak::new(&shop(), &options("5m"), &schedule).err().unwrap().0.starts_with("--schedule: "));
     for valid in ["deployment/a", "deploy/a", "deployments.apps/a", "sts/a", "StatefulSet/a", "ds/a"] {
         assert!(valid.parse::<WorkloadRef>().is_ok(), "{valid}");

@@ -17,7 +17,6 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     go::{self, Prefer},
-    images::image,
     workspace,
 };
 
@@ -211,7 +210,7 @@ fn source_digest(tool: &Tool) -> Result<String> {
         let path = directory.join(file);
         hash.update(fs::read(&path).with_context(|| format!("failed to read {}", path.display()))?);
     }
-    Ok(image::hexadecimal(&hash.finalize()[..6]))
+    Ok(hex::encode(&hash.finalize()[..6]))
 }
 
 fn build_one(tool: &Tool, directory: &Path, binary: &Path) -> Result<()> {

@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr, sync::LazyLock};
 
 use clap::builder::NonEmptyStringValueParser;
+use heck::ToLowerCamelCase;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -345,7 +346,7 @@ pub fn name_fields(message: &str) -> String {
         let command = <TestOptions as clap::Args>::augment_args(clap::Command::new("test"));
         let options = command.get_arguments().filter_map(|it| Some((it.get_long()?, it.get_id().as_str())));
         let sources = ["openapi", "k6", "locust"].map(|name| (name, name));
-        options.chain(sources).map(|(option, field)| (option.to_owned(), camel_case(field))).collect()
+        options.chain(sources).map(|(option, field)| (option.to_owned(), field.to_lower_camel_case())).collect()
     });
     let mut parts = message.split("--");
     let mut renamed = parts.next().unwrap_or_default().to_owned();
@@ -357,12 +358,6 @@ pub fn name_fields(message: &str) -> String {
         }
     }
     renamed
-}
-
-fn camel_case(name: &str) -> String {
-    let mut words = name.split('_');
-    let first = words.next().unwrap_or_default().to_owned();
-    words.fold(first, |start, word| start + &word[..1].to_uppercase() + &word[1..])
 }
 
 fn port_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

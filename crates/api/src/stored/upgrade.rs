@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Write};
 
+use jsonptr::Token;
 use serde_json::{Map, Value};
 
 use super::{Conversion, Field, Names, Rule, Segment, Shape, convert, expressions, segments, table};
@@ -30,7 +31,7 @@ impl Rename {
 
     /// Returns the names and indexes in the pointer.
     pub fn parts(&self) -> impl Iterator<Item = String> {
-        self.pointer.split('/').skip(1).map(|part| part.replace("~1", "/").replace("~0", "~"))
+        self.pointer.split('/').skip(1).map(|part| Token::from_encoded(part).map_or_default(|token| token.decoded().into_owned()))
     }
 }
 
@@ -209,7 +210,7 @@ impl Walk {
         match value {
             Value::Object(fields) => {
                 for (name, field) in fields {
-                    self.within(name.replace('~', "~0").replace('/', "~1"), |walk| walk.rewrite_all(field));
+                    self.within(Token::new(name).encoded(), |walk| walk.rewrite_all(field));
                 }
             }
             Value::Array(items) => {

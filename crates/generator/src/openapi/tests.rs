@@ -319,6 +319,6 @@ fn operator_refuses_small_document_whose_references_describe_too_much() {
     document["item"] = json!({"get": {"parameters": parameters}});
     let description = Document::parse(document.to_string().as_bytes(), Limits::OPERATOR).ok();
     let soak =
-        Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::Manifest { schedule: None });
+        Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::default());
     assert!(soak.err().unwrap().0.contains("too many operations and parameters"));
 }

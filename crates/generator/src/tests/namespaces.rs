@@ -77,7 +77,7 @@ fn test_can_have_baseline() {
     let run: SoakRunSpec = typed(json!({
         "serviceAccountName": "a", "criteria": {"baseline": {"run": "yesterday"}},
     }));
-    let setting = Setting::Test { suffix: None, service_account: Some("a".into()), has_baseline: true };
+    let setting = Setting { has_baseline: true, ..test() };
     for options in [items(), TestOptions { rate: Some(0), ..items() }, release(None)] {
         let planned = Soak::new(&shop(), &options, &setting).unwrap().spec;
         Plan::parse(&soak_plan::run::test::merge(&run, planned)).unwrap();

@@ -228,12 +228,10 @@ fn find_duplicates(schema: &Value, list: &Value, path: &str) -> Vec<PlanError> {
 
 /// Describes an error of the schema with the accepted values.
 fn describe(schema: &Value, error: &ValidationError<'_>) -> Vec<PlanError> {
-    let path = error.instance_path().as_str().split('/').skip(1).fold(String::new(), |path, part| {
-        if part.bytes().all(|byte| byte.is_ascii_digit()) {
-            format!("{path}[{part}]")
-        } else {
-            join(&path, &part.replace("~1", "/").replace("~0", "~"))
-        }
+    let pointer = jsonptr::Pointer::parse(error.instance_path().as_str()).unwrap_or_default();
+    let path = pointer.tokens().fold(String::new(), |path, token| match token.decoded() {
+        index if index.bytes().all(|byte| byte.is_ascii_digit()) => format!("{path}[{index}]"),
+        name => join(&path, &name),
     });
     let keyword = error.schema_path().as_str();
     let accepted = schema.pointer(keyword).unwrap_or(&Value::Null);

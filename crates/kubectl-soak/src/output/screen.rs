@@ -51,20 +51,10 @@ pub fn wrap(text: &str, start: usize, width: Option<usize>) -> String {
     const MIN_COLUMNS: usize = 40;
     let Some(width) = width else { return text.to_owned() };
     let indent = if start + MIN_COLUMNS <= width { start } else { 6 };
-    let (mut wrapped, mut column) = (String::new(), start);
-    for word in text.split(' ') {
-        let length = word.chars().count();
-        if column + 1 + length > width && column > indent {
-            wrapped.extend(["\n", &" ".repeat(indent)]);
-            column = indent;
-        } else if !wrapped.is_empty() {
-            wrapped.push(' ');
-            column += 1;
-        }
-        wrapped.push_str(word);
-        column += length;
-    }
-    wrapped
+    let (before, indent) = (" ".repeat(start), " ".repeat(indent));
+    let options = textwrap::Options::new(width).initial_indent(&before).subsequent_indent(&indent);
+    let wrapped = textwrap::fill(text, options.word_splitter(textwrap::WordSplitter::NoHyphenation).break_words(false));
+    wrapped.strip_prefix(&before).unwrap_or(&wrapped).to_owned()
 }
 
 /// Returns at most `limit` lines. If the text has more, the last line says how many are missing.

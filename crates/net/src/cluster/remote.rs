@@ -113,12 +113,7 @@ fn endpoint_identity(config: &Config) -> String {
     for certificate in config.root_cert.iter().flatten() {
         digest.update(certificate);
     }
-    let mut text = "endpoint:".to_owned();
-    for byte in digest.finalize().iter().take(16) {
-        // Writing to a string can't fail.
-        let _ = write!(text, "{byte:02x}");
-    }
-    text
+    format!("endpoint:{}", hex::encode(&digest.finalize()[..16]))
 }
 
 /// Results of the earlier checks of a connection.

@@ -114,10 +114,6 @@ async fn decompress(body: ResponseBody, encoding: &str) -> Result<Decoded, Reque
 
 async fn convert_to_utf8(body: ResponseBody, content_type: &str) -> Result<Decoded, RequestFailure> {
     let bytes = body.bytes.as_ref();
-    // Many servers name a default charset although they send UTF-8. Zeros indicate UTF-16.
-    if !bytes.contains(&0) && std::str::from_utf8(bytes).is_ok() {
-        return Ok(Ok(body));
-    }
     let media_type = content_type.parse::<mime::Mime>().ok();
     let charset = media_type.as_ref().and_then(|it| it.get_param(mime::CHARSET)).filter(|name| *name != "binary");
     let declared = match charset.map(|name| (name, Encoding::for_label_no_replacement(name.as_str().as_bytes()))) {

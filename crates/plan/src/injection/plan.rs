@@ -381,11 +381,7 @@ pub fn draw(seed: &str, what: &str, choices: usize) -> usize {
 pub fn choose(seed: &str, mut names: Vec<String>, count: usize) -> Vec<String> {
     names.sort_by_cached_key(|name| {
         let hash = Sha256::digest(format!("{seed}\n{name}").as_bytes());
-        hash.iter().take(8).fold(String::new(), |mut text, byte| {
-            // Writing to a string can't fail.
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
+        hex::encode(&hash[..8])
     });
     names.truncate(count);
     names.sort();

@@ -391,13 +391,7 @@ pub fn digest(spec: &SoakRunSpec) -> String {
         }
     }
     let text = serde_json::to_vec(&bound).unwrap_or_default();
-    let mut digest = String::from("sha256:");
-    for byte in &Sha256::digest(&text)[..16] {
-        use std::fmt::Write;
-        // Writing to a string can't fail.
-        let _ = write!(digest, "{byte:02x}");
-    }
-    digest
+    format!("sha256:{}", hex::encode(&Sha256::digest(&text)[..16]))
 }
 
 /// Returns the digest of the fields that determine what a cycle measures. Runs with different criteria or lengths have the same one.

@@ -55,9 +55,7 @@ fn name_with_marker(run: &str, run_uid: &str, key: &StepKey, marker: char) -> St
         }
     }
     let _ = write!(name, "{marker}{cycle}-");
-    for byte in &hash.finalize()[..5] {
-        let _ = write!(name, "{byte:02x}");
-    }
+    name += &hex::encode(&hash.finalize()[..5]);
     debug_assert!(name.len() <= MAX_NAME_LENGTH);
     if name.starts_with(|c: char| c.is_ascii_digit()) { format!("r{name}") } else { name }
 }

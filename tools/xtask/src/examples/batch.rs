@@ -18,7 +18,7 @@ use super::{
 use crate::{
     background::Background,
     cluster::Running,
-    images::{image::hexadecimal, operator_image},
+    images::operator_image,
     kubectl::Kubectl,
     operator::Operator,
     workspace,
@@ -101,7 +101,7 @@ impl<'a> Batch<'a> {
             plugin,
             recorder: settings.record.then(|| workspace::binary("soak-replay")).transpose()?,
             directory: workspace::target().join(format!("bench-{name}")),
-            result_file: format!("result-{}.json", hexadecimal(&digest[..6])),
+            result_file: format!("result-{}.json", hex::encode(&digest[..6])),
         })
     }
 

@@ -95,7 +95,7 @@ pub fn run_tool(name: &str, version: &str, arguments: &[&str]) -> Result<()> {
 fn cached(lock_file: &Path, purpose: &str, fill: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
     let digest =
         Sha256::digest([fs::read(PYTHON)?, fs::read(lock_file)?, COPY_LIBRARIES.into(), purpose.into()].concat());
-    let root = tools::cache().join("python").join(image::hexadecimal(&digest[..6]));
+    let root = tools::cache().join("python").join(hex::encode(&digest[..6]));
     if !root.exists() {
         let new = root.with_extension("new");
         if new.exists() {

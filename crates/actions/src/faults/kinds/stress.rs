@@ -16,7 +16,7 @@ use crate::{
 };
 use soak_api::{
     Reason,
-    spec::fault::{StressFault, StressScope, bytes},
+    spec::fault::{StressFault, StressScope},
     status::injection::JournalEntry,
 };
 use soak_expr::parse_quantity;
@@ -120,6 +120,11 @@ fn resources_for_quota(fault: &StressFault) -> Value {
     let resources =
         json!({"requests": {"cpu": "10m", "memory": "16Mi", "ephemeral-storage": "1Mi"}, "limits": smallest});
     raise_limits(fault, &resources).unwrap_or(resources)
+}
+
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the schema allows only whole bytes")]
+fn bytes(quantity: &str) -> Option<u64> {
+    soak_expr::parse_quantity(quantity).map(|bytes| bytes as u64)
 }
 
 /// Returns the resources of the stress container with higher limits, or `None` if its limits allow the load. Default limits come from a

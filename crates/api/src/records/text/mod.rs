@@ -65,11 +65,7 @@ impl From<&SummaryRecord> for RecordText {
 
 /// The digest of a text, as it is written into statuses, annotations and records.
 pub fn digest(text: &str) -> String {
-    let mut digest = String::from("sha256:");
-    for byte in Sha256::digest(text.as_bytes()) {
-        let _ = write!(digest, "{byte:02x}");
-    }
-    digest
+    format!("sha256:{}", hex::encode(Sha256::digest(text)))
 }
 
 /// Returns a value as a JSON string. Records have no values that can't be serialized, because the keys of their maps are strings.

@@ -28,7 +28,7 @@ pub use pod_kill::PodKillFault;
 pub use process::{ProcessFault, Signal};
 pub use resource::ResourceFault;
 pub use scale::ScaleFault;
-pub use stress::{StressFault, StressScope, bytes};
+pub use stress::{StressFault, StressScope};
 pub use toxiproxy::{ToxicStream, ToxiproxyFault};
 pub use volume_fill::VolumeFillFault;
 

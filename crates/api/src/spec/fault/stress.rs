@@ -45,21 +45,6 @@ pub struct StressFault {
     pub ephemeral_storage: Option<String>,
 }
 
-/// Returns the number of bytes of a quantity such as `256Mi`, or `None` if it is invalid.
-pub fn bytes(quantity: &str) -> Option<u64> {
-    let unit = quantity.trim_start_matches(|c: char| c.is_ascii_digit());
-    let factor = match unit {
-        "k" => 1_000,
-        "M" => 1_000_000,
-        "G" => 1_000_000_000,
-        "Ki" => 1 << 10,
-        "Mi" => 1 << 20,
-        "Gi" => 1 << 30,
-        _ => return None,
-    };
-    quantity.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(factor)
-}
-
 impl FaultSpec for StressFault {
     const TARGET_KIND: Option<(&'static str, &'static str)> = Some(("v1", "Pod"));
 

@@ -5,6 +5,7 @@
 //! This folder may use the processes of the target.
 
 mod changes;
+mod connection;
 mod cpu;
 mod descriptors;
 mod gauges;

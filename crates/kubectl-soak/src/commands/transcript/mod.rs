@@ -144,13 +144,9 @@ fn align<'a>(titles: impl Iterator<Item = &'a str>, rows: Vec<Vec<String>>) -> V
         return Vec::new();
     }
     let cut = |cells: Vec<String>| cells.iter().map(|cell| text::cut(cell, MAX_RESULT)).collect();
-    let rows: Vec<Vec<String>> = [titles.map(str::to_owned).collect()].into_iter().chain(rows).map(cut).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-    let line = |row: &Vec<String>| {
-        let cells: Vec<String> = row.iter().enumerate().map(|(at, cell)| format!("{cell:<0$}", width(at))).collect();
-        format!("  {}", printable(cells.join("   ").trim_end()))
-    };
-    [String::new()].into_iter().chain(rows.iter().map(line)).collect()
+    let rows: Vec<Vec<String>> = rows.into_iter().map(cut).collect();
+    let table = crate::output::table::format_table(&Vec::from_iter(titles), &rows);
+    [String::new()].into_iter().chain(table.lines().map(|line| format!("  {line}"))).collect()
 }
 
 /// Returns the last line of a test, or `None` for another run.

@@ -123,11 +123,11 @@ pub(super) fn split_pointer(pointer: &str) -> Option<(&str, &str)> {
 }
 
 pub(crate) fn escape(name: &str) -> String {
-    name.replace('~', "~0").replace('/', "~1")
+    jsonptr::Token::new(name).encoded().to_owned()
 }
 
 pub(crate) fn unescape(name: &str) -> String {
-    name.replace("~1", "/").replace("~0", "~")
+    jsonptr::Token::from_encoded(name).map_or_else(|_| name.to_owned(), |token| token.decoded().into_owned())
 }
 
 /// Maximum length of all values that a revert tests, in bytes.

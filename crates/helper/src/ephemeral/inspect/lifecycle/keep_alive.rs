@@ -68,7 +68,7 @@ async fn stay_idle(endpoint: &Endpoint, time: Duration) -> Option<KeepAlive> {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::client::serve, *};
+    use super::{crate::ephemeral::inspect::connection::serve, *};
 
     const KEPT: &str = "HTTP/1.1 200 OK\r\nserver: uvicorn\r\ncontent-length: 2\r\n\r\nok";
     const LONG: Duration = Duration::from_mins(10);

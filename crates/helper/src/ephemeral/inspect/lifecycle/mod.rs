@@ -4,7 +4,6 @@
 //!
 //! This folder may use the processes of the target, and the counters of its network.
 
-mod client;
 mod directories;
 mod files;
 mod keep_alive;

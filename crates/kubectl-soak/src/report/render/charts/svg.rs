@@ -68,19 +68,9 @@ impl Svg {
 
 /// Escapes text for HTML elements and attributes. Removes control characters, which XML doesn't allow.
 pub(crate) fn escape(text: &str) -> String {
-    let mut result = String::with_capacity(text.len());
-    for c in soak_api::text::without_colors(text).chars() {
-        match c {
-            '&' => result.push_str("&amp;"),
-            '<' => result.push_str("&lt;"),
-            '>' => result.push_str("&gt;"),
-            '"' => result.push_str("&quot;"),
-            '\'' => result.push_str("&#39;"),
-            c if c.is_control() && c != '\n' && c != '\t' => {}
-            c => result.push(c),
-        }
-    }
-    result
+    let mut plain = soak_api::text::without_colors(text);
+    plain.retain(|c| !c.is_control() || c == '\n' || c == '\t');
+    quick_xml::escape::escape(plain).into_owned()
 }
 
 /// Linear scale from values to coordinates.

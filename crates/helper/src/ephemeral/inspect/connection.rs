@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-use super::super::protocol::Endpoint;
+use super::protocol::Endpoint;
 
 /// Connection of HTTP/1.1. Dropping this value closes it.
 pub(super) struct Connection {
