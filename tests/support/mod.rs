@@ -95,7 +95,9 @@ impl Namespace {
         // Applying the CRDs takes the API server almost a second, even if they have not changed.
         static INSTALLED: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
         let client = client().await;
-        INSTALLED.get_or_init(|| install_crds(&client)).await;
+        if env::var_os("SOAK_TEST_HAS_CRDS").is_none() {
+            INSTALLED.get_or_init(|| install_crds(&client)).await;
+        }
         let name = format!("{prefix}-{:08x}", fastrand::u32(..));
         let this = Self { name, client };
         this.apply(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": this.name}})).await;

@@ -8,6 +8,7 @@ mod kernel;
 pub(crate) mod linters;
 pub(crate) mod mutants;
 mod nodes;
+mod queue;
 pub(crate) mod suite;
 mod summary;
 pub(crate) mod text;

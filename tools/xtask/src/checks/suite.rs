@@ -16,6 +16,7 @@ use crate::{
     bench,
     checks::{
         audit, faults, installation, integrations, kernel, linters, nodes,
+        queue::{self, Job, Program, Slots},
         summary::{Summary, describe_panics, part},
         text, windows,
     },
@@ -23,7 +24,8 @@ use crate::{
     examples::{ci_soak, hub_switchover, leaks, nights, raft, search, web_service},
     generate,
     images::{load_images, operator_image, toxiproxy},
-    tools, workspace,
+    kubectl::Kubectl,
+    operator, tools, workspace,
 };
 
 /// Cluster in which the tests run.
@@ -40,24 +42,29 @@ const INTEGRATIONS_CLUSTER: &str = "addons";
 const OLDER_KUBERNETES: [&str; 2] = ["1.30.3", "1.33.4"];
 /// Cluster for the fault campaign.
 const CAMPAIGN_CLUSTER: &str = "faulty";
-/// Half of the tests by duration. They run at the same time as the others.
-const LONG_TESTS: [&str; 10] = [
-    "consistency::",
-    "crash::",
-    "faults_node::",
+/// Starts of the names of the longest tests on a cluster, which start first.
+const LONG_TESTS: [&str; 8] = [
+    "developer::",
     "first_soak::",
-    "injections::",
-    "leaks::",
-    "lifecycle::",
-    "loads::",
+    "installed_chart",
     "many_cycles::",
+    "crash::",
+    "consistency::",
+    "faults_node::",
     "object_store::",
 ];
+/// Starts of the names of the tests that measure the CPU or latencies.
+const MEASURING_TESTS: [&str; 2] = ["leaks::", "loads::"];
+/// Most tests on a cluster wait, so there can be more than cores.
+const CLUSTER_SLOTS: Slots = Slots { all: 8, measuring: 2 };
+/// Longest programs of unit tests. Each ends with a few tests that use one core.
+const LONG_PROGRAMS: [&str; 3] = ["soak-replay", "soak_engine", "soak_operator"];
+const UNIT_SLOTS: Slots = Slots { all: 2, measuring: 0 };
 /// Start of the name of a slow test of a rare case. Without a group, only `--all` includes such tests.
 const RARE_TESTS: &str = "::rare_";
 /// Attacks on an operator that watches all namespaces. No other test can run at the same time.
 const EXCLUSIVE_TESTS: &str = "neighbor::";
-/// Tests that run at the same time in each of the two processes. They mostly wait, so there can be more than cores.
+/// Attacks that run at the same time.
 const THREADS: &str = "--test-threads=3";
 /// Go programs that the tests need in addition to those of a cluster.
 const TOOLS: [&str; 4] = ["helm", "kwok", "toxiproxy-server", "versitygw"];
@@ -133,7 +140,7 @@ pub fn run(options: &Options) -> Result<()> {
         }
         Some(Group::Coverage) => audit::coverage(),
         Some(Group::Cluster) => with_cluster(CLUSTER, options, |cluster| {
-            run_tests("cluster", &filter.into_iter().collect::<Vec<_>>(), &environment(cluster)?)
+            on_cluster(cluster, &["--test=cluster"], &environment(cluster)?, filter.as_slice())
         }),
         Some(Group::Consistency) => with_cluster(CLUSTER, options, |cluster| {
             println!("{}", last_json("cluster", "consistency::", &environment(cluster)?)?);
@@ -177,14 +184,14 @@ fn all(options: &Options) -> Result<()> {
     summary.run("accuracy of loads", bench::check_load_accuracy);
     let started = with_cluster(CLUSTER, options, |cluster| {
         let environment = part("images", || environment(cluster))?;
-        summary.run("tests on a cluster", || on_cluster(&environment, skipped));
+        summary.run("tests on a cluster", || {
+            on_cluster(cluster, &["--test=cluster", "--test=install"], &environment, skipped)
+        });
         summary.run("attacks", || hostile(None, &environment, skipped));
         if options.all {
             summary.run("dashboards", || dashboards(environment.clone()));
             summary.run("CI soak", || ci_soak::run(cluster, None, None));
         }
-        // The operator of the chart watches all namespaces, so no other test can run at the same time.
-        summary.run("chart", || run_tests("install", &[], &environment));
         Ok(())
     });
     if started.is_err() {
@@ -202,6 +209,8 @@ fn long_groups(options: &Options, summary: &mut Summary) {
     summary.run("workflows and dependencies", audit::workflows_and_dependencies);
     summary.run("coverage", audit::coverage);
     let long_runs = ["test", "--workspace", "--lib", "--", "--ignored", "long_runs::"];
+    let error_rates = ["test", "--workspace", "--lib", "--", "adaptive_schedule::"];
+    summary.run("error rates of residues", || workspace::run("cargo", &error_rates, &[("SOAK_EXPLORE", "long")]));
     summary.run("simulated run of 30 days", || workspace::run("cargo", &long_runs, &[]));
     summary.run("integrations", || with_cluster(INTEGRATIONS_CLUSTER, options, |cluster| integrations(cluster, None)));
     for version in OLDER_KUBERNETES {
@@ -259,8 +268,14 @@ fn lint() -> Result<()> {
 }
 
 fn unit(arguments: &[&str]) -> Result<()> {
-    let command = ["test", "--workspace", "--no-fail-fast", "--lib", "--bins", "--"];
-    workspace::run("cargo", &[&command, arguments].concat(), &[])
+    let job = |program: Program| Job {
+        title: program.name.clone(),
+        program,
+        arguments: arguments.iter().map(ToString::to_string).collect(),
+        measures: false,
+    };
+    let jobs = queue::build(&["--lib", "--bins"])?.into_iter().map(job).collect();
+    queue::run(longest_first(jobs, &LONG_PROGRAMS), UNIT_SLOTS, &[])
 }
 
 /// Runs the unit tests of the inspector that need Node.js.
@@ -340,23 +355,33 @@ fn campaign(options: &Options) -> Result<()> {
     result
 }
 
-/// Runs the long tests and all others at the same time.
-fn on_cluster(environment: &[(&str, String)], skipped: &[&str]) -> Result<()> {
-    let common: Vec<&str> = skipped.iter().copied().chain([THREADS]).collect();
-    let long = [&LONG_TESTS[..], &common].concat();
-    let others: Vec<&str> = LONG_TESTS.into_iter().flat_map(skip).chain(common).collect();
-    thread::scope(|scope| {
-        let long = scope.spawn(|| run_tests("cluster", &long, environment));
-        let others = run_tests("cluster", &others, environment);
-        match (long.join().map_err(|_| anyhow!("the long tests panicked"))?, others) {
-            (Err(first), Err(second)) => Err(anyhow!("{first}\n{second}")),
-            (long, others) => long.and(others),
+/// Runs each test of some programs in its own process. `filters` are arguments of the test harness.
+fn on_cluster(cluster: &Running, programs: &[&str], environment: &[(&str, String)], filters: &[&str]) -> Result<()> {
+    let mut jobs = Vec::new();
+    for program in queue::build(programs)? {
+        let ignored = program.list(&["--ignored"])?;
+        for title in program.list(filters)?.into_iter().filter(|name| !ignored.contains(name)) {
+            let measures = MEASURING_TESTS.iter().any(|start| title.starts_with(start));
+            jobs.push(Job {
+                arguments: vec!["--exact".into(), title.clone()],
+                title,
+                program: program.clone(),
+                measures,
+            });
         }
-    })
+    }
+    if jobs.is_empty() {
+        bail!("no test matches {}", filters.join(" "));
+    }
+    // Otherwise, each process would apply them.
+    operator::install_crds(&Kubectl::new(&cluster.kubectl, &cluster.kubeconfig))?;
+    let environment = [environment, &[("SOAK_TEST_HAS_CRDS", "true".into())]].concat();
+    queue::run(longest_first(jobs, &LONG_TESTS), CLUSTER_SLOTS, &environment)
 }
 
-const fn skip(name: &str) -> [&str; 2] {
-    ["--skip", name]
+fn longest_first(mut jobs: Vec<Job>, long: &[&str]) -> Vec<Job> {
+    jobs.sort_by_key(|job| long.iter().position(|start| job.title.starts_with(start)).unwrap_or(long.len()));
+    jobs
 }
 
 /// Runs tests of a program below `tests/`.
