@@ -152,8 +152,7 @@ fn parse_label(text: &str) -> Result<NamespaceLabel, String> {
 }
 
 fn parse_size(text: &str) -> Result<u64, &'static str> {
-    soak_api::spec::fault::bytes(text)
-        .ok_or("must be a whole number with the unit k, M, G, Ki, Mi or Gi, such as 100Gi")
+    soak_expr::parse_bytes(text).ok_or("must be a quantity, such as 100Gi")
 }
 
 /// Limits for failure injections.

@@ -39,7 +39,7 @@ use program::Program;
 use types::Type;
 
 pub use error::{ExprError, Quoted, SourceLocation};
-pub use library::quantity::parse_quantity;
+pub use library::quantity::{parse_bytes, parse_quantity};
 pub use response::body_error;
 pub use scope::Scope;
 pub use template::{Template, check_json, render_json, render_text};

@@ -112,11 +112,6 @@ pub(crate) fn choose<'a>(workload: &'a Workload, requested: Option<&str>, has_pa
     Ok(best)
 }
 
-/// Returns whether clients can reach the workload through a Service.
-pub(crate) fn has_clients(workload: &Workload) -> bool {
-    find_all(workload).iter().any(Port::is_for_clients)
-}
-
 /// Returns whether a container can be the one behind a port for clients. If no container declares that port, each one can.
 pub(crate) fn serves_clients(workload: &Workload, container: &Container) -> bool {
     let is_own = |port: &Port<'_>| port.container().is_none_or(|own| own.name == container.name);

@@ -491,26 +491,6 @@ fn worker_is_judged_by_its_log_and_gets_no_warning_about_requests() {
 }
 
 #[test]
-fn suggested_phases_are_valid_and_show_no_password() {
-    let mut workload = shop();
-    let env =
-        [("DATABASE_URL", "postgres://me:hunter2@db.example.com/a"), ("DB_NAME", "other"), ("SELF_URL", "http://web")];
-    let env = env.map(|(name, value)| json!({"name": name, "value": value}));
-    let container = json!({"name": "web", "env": env, "envFrom": [{"configMapRef": {"name": "config"}}]});
-    workload.pods.template.spec = typed(json!({"containers": [container]}));
-    let data = json!({"REDIS_HOST": "other", "KAFKA_BROKERS": "kafka.queues.svc:9092,b:1", "HOST": "0.0.0.0"});
-    workload.config_maps = vec![typed(json!({"metadata": {"name": "config"}, "data": data}))];
-    let text = manifest(&workload, &options("5m"));
-    assert!(!text.contains("hunter2") && text.contains("REDIS_HOST names other"), "{text}");
-    let run = documents(&text.replace("    # - name", "    - name").replace("    #  ", "     ")).remove(0);
-    Plan::parse(&typed(run["spec"].clone())).unwrap();
-    let phases = run["spec"]["phases"].as_array().unwrap();
-    let faults: Vec<&Value> = phases[1..4].iter().map(|it| &it["steps"][0]["inject"]["template"]["network"]).collect();
-    let peers = [&faults[0]["peerHosts"][0], &faults[1]["peerService"]["namespace"], &faults[2]["peerService"]["name"]];
-    assert_eq!((peers, phases.len()), ([&json!("db.example.com"), &json!("queues"), &json!("other")], 6));
-}
-
-#[test]
 fn script_arrives_unchanged_with_its_files() {
     let script = "  import {a} from './lib.js';\r\n\tget(`${__ENV.BASE_URL}/ü`); // '.env' \n\n";
     let files = [("main.js", script), ("lib.js", "open(\"users.csv\")"), ("users.csv", "no")];

@@ -151,11 +151,7 @@ impl Timetable {
     /// # Errors
     ///
     /// Returns the minimum if the duration is too short.
-    pub(crate) fn new(
-        duration: Option<Duration>,
-        faults: &Faults,
-        is_release: bool,
-    ) -> Result<Self, Duration> {
+    pub(crate) fn new(duration: Option<Duration>, faults: &Faults, is_release: bool) -> Result<Self, Duration> {
         let needs = Needs::new(faults, is_release);
         let default = if !is_release && needs.cycle > 0 { needs.short() } else { needs.usual() };
         let total_seconds = duration.map_or(default, |duration| duration.as_std().as_secs());

@@ -6,8 +6,7 @@ use k8s_openapi::{
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
         core::v1::{
-            Container, LimitRange, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements,
-            Service,
+            Container, LimitRange, Pod, PodSpec, PodTemplateSpec, ResourceQuota, ResourceRequirements, Service,
         },
         networking::v1::NetworkPolicy,
         policy::v1::PodDisruptionBudget,

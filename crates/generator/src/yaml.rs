@@ -50,7 +50,8 @@ impl Object<'_> {
             None => to_text(&Manifest { api_version, kind: "SoakRun", metadata, spec }),
             Some(schedule) => {
                 let run_template = BTreeMap::from([("spec", spec)]);
-                let spec = Schedule { cron: schedule, time_zone: "Etc/UTC", service_account_name: scheduler, run_template };
+                let spec =
+                    Schedule { cron: schedule, time_zone: "Etc/UTC", service_account_name: scheduler, run_template };
                 to_text(&Manifest { api_version, kind: "SoakSchedule", metadata, spec })
             }
         }
@@ -127,7 +128,9 @@ impl Serialize for Part<'_> {
         match self.value {
             Value::Mapping(fields) if self.fits_on_line() => FlowMap(fields).serialize(serializer),
             Value::Sequence(items) if self.fits_on_line() => FlowSeq(items).serialize(serializer),
-            Value::Mapping(fields) => serializer.collect_map(fields.iter().map(|(name, it)| (name, self.child(name, it)))),
+            Value::Mapping(fields) => {
+                serializer.collect_map(fields.iter().map(|(name, it)| (name, self.child(name, it))))
+            }
             Value::Sequence(items) => serializer.collect_seq(items.iter().map(|item| self.child(&item["name"], item))),
             scalar => scalar.serialize(serializer),
         }

@@ -1,8 +1,8 @@
 //! Errors in specs, which all parsers share.
 
 use soak_api::{
-    stored::{self, Upgradable},
     spec::fields::UnknownField,
+    stored::{self, Upgradable},
 };
 use soak_expr::{ExprError, Reference};
 

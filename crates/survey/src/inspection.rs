@@ -44,7 +44,9 @@ impl Survey<'_> {
         match self.reader {
             Reader::User => true,
             Reader::ForTestAccount => false,
-            Reader::ServiceAccount => self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await,
+            Reader::ServiceAccount => {
+                self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await
+            }
         }
     }
 

@@ -25,10 +25,7 @@ use serde_json::Value;
 use content::Content;
 use metadata::ReadMetadata;
 use raw_json::RawJson;
-use soak_api::{
-    FailureInjection, FailureInjectionSpec, SoakSchedule, SoakSearch, SoakTemplate, limits,
-    stored,
-};
+use soak_api::{FailureInjection, FailureInjectionSpec, SoakSchedule, SoakSearch, SoakTemplate, limits, stored};
 use soak_plan::PlanError;
 
 /// Maximum length of a field that [`Cached::parse_short_fields`] returns, in bytes.

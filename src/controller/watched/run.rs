@@ -16,8 +16,8 @@ use super::{Cached, Received, Watched, content::MAX_SHORT_CONTENT, metadata::Rea
 use soak_api::{
     RunState, SoakRun, SoakRunSpec, SoakSchedule, SoakSearch,
     checkpoint::RunPhase,
-    stored::{self, Shape},
     spec::soakschedule::History,
+    stored::{self, Shape},
 };
 use soak_engine::schedule::RunObservation;
 use soak_plan::{PlanError, run::template};

@@ -38,7 +38,10 @@ pub(super) fn find(shape: &Shape, place: &Place) -> Vec<String> {
         Rule::Values(path, names) => each(segments(path), &place, &|Place { value, path, .. }| {
             let names: Map<String, Value> = names.iter().map(|(old, new)| ((*old).into(), json!(new))).collect();
             let message = format!("'; ' + {path} + ': ' + {value} + ' was renamed; use ' + known[{value}]");
-            Some(format!("[{}].map(known, type({value}) == string && {value} in known ? {message} : '')[0]", json!(names)))
+            Some(format!(
+                "[{}].map(known, type({value}) == string && {value} in known ? {message} : '')[0]",
+                json!(names)
+            ))
         }),
         Rule::Contains(path, inner) | Rule::Template(path, inner) => {
             each(segments(path), &place, &|place| Some(find(inner, place).join(" + ")).filter(|all| !all.is_empty()))

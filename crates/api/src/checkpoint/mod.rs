@@ -16,9 +16,9 @@ use crate::{
     Reason,
     findings::{Finding, Incidents},
     records::{CycleHistory, SuccessRate},
-    stored::is_earlier_digest,
     spec::step::DeleteAfter,
     status::condition::unobserved,
+    stored::is_earlier_digest,
 };
 
 mod busy_node;

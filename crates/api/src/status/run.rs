@@ -17,9 +17,9 @@ use crate::{
         is_zero,
     },
     findings::{Finding, FindingKind},
-    stored::{self, table::RUN_STATUS},
     spec::monitor::Severity,
     status::condition::unobserved,
+    stored::{self, table::RUN_STATUS},
 };
 use soak_analysis::load::Tally;
 

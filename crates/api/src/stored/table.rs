@@ -139,8 +139,7 @@ pub(super) static TEMPLATE: Shape = Shape {
     rules: &[Contains("run|runSpec", &RUN), field("run", "runSpec"), field("parameters[].values", "enum")],
 };
 
-pub(super) static SCHEDULE: Shape =
-    Shape { is_spec: true, rules: &[Contains("runTemplate.spec", &RUN)] };
+pub(super) static SCHEDULE: Shape = Shape { is_spec: true, rules: &[Contains("runTemplate.spec", &RUN)] };
 
 /// Variables of expressions and their fields, with the new name of the last part. `*` stands for any key.
 pub const VARIABLES: Names = &[
@@ -305,8 +304,10 @@ static SECTION: Shape = Shape {
 static RECENT_CYCLE: Shape =
     Shape { is_spec: false, rules: &[Values("reason", REASONS), field("millis", "durationMilliseconds")] };
 
-static ALERT: Shape =
-    Shape { is_spec: false, rules: &[Values("policy", POLICIES), Values("alert", &[("MonitorBroken", "MonitorFailed")])] };
+static ALERT: Shape = Shape {
+    is_spec: false,
+    rules: &[Values("policy", POLICIES), Values("alert", &[("MonitorBroken", "MonitorFailed")])],
+};
 
 /// Fields of a run's spec that its digest omits.
 pub(super) const FIELDS_WITHOUT_DIGEST: [&str; 4] = ["abort", "rerun", "suspend", "ttlAfterFinished"];

@@ -31,7 +31,10 @@ impl Rename {
 
     /// Returns the names and indexes in the pointer.
     pub fn parts(&self) -> impl Iterator<Item = String> {
-        self.pointer.split('/').skip(1).map(|part| Token::from_encoded(part).map_or_default(|token| token.decoded().into_owned()))
+        self.pointer
+            .split('/')
+            .skip(1)
+            .map(|part| Token::from_encoded(part).map_or_default(|token| token.decoded().into_owned()))
     }
 }
 

@@ -74,6 +74,12 @@ pub fn parse_quantity(text: &str) -> Option<f64> {
     Quantity::parse(text).map(Quantity::as_double)
 }
 
+/// Returns the number of bytes of a quantity such as `256Mi`, or `None` if it is invalid or negative.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the value is whole and not negative")]
+pub fn parse_bytes(text: &str) -> Option<u64> {
+    parse_quantity(text).filter(|bytes| *bytes >= 0.0).map(|bytes| bytes.ceil() as u64)
+}
+
 /// Returns `digits * 10^exponent`, rounded away from 0.
 fn scale(digits: i128, exponent: i32) -> Option<i128> {
     let power = 10_i128.checked_pow(exponent.unsigned_abs());

@@ -65,7 +65,7 @@ fn add_referenced(root: &Value, part: &mut Value) {
     while let Some(pointer) = pending.pop() {
         // Whole components are copied, because the rest of a pointer can lead into a list.
         let Ok(pointer) = jsonptr::Pointer::parse(&pointer) else { continue };
-let mut names: Vec<String> = pointer.tokens().map(|token| token.decoded().into_owned()).collect();
+        let mut names: Vec<String> = pointer.tokens().map(|token| token.decoded().into_owned()).collect();
         names.truncate(if names.first().is_some_and(|it| it == "components" || it == "paths") { 3 } else { 2 });
         let Some(value) = names.iter().try_fold(root, |parent, name| parent.get(name)) else { continue };
         if !names.is_empty() && known.insert(names.clone()) {

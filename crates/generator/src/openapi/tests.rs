@@ -318,7 +318,6 @@ fn operator_refuses_small_document_whose_references_describe_too_much() {
     let mut document = with_paths((0..2_000).map(|it| (format!("/p{it}"), json!({"$ref": "#/item"}))).collect());
     document["item"] = json!({"get": {"parameters": parameters}});
     let description = Document::parse(document.to_string().as_bytes(), Limits::OPERATOR).ok();
-    let soak =
-        Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::default());
+    let soak = Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::default());
     assert!(soak.err().unwrap().0.contains("too many operations and parameters"));
 }

@@ -6,10 +6,7 @@ use super::{
     Builder, escape,
     steps::{self, IS_READY, calm_phase, phase, sleep},
 };
-use crate::{
-    Design,
-    neighbors::OwnService,
-};
+use crate::{Design, neighbors::OwnService};
 use soak_api::{
     Duration, Phase, Step,
     spec::{

@@ -60,9 +60,9 @@ fn strict_test_refuses_only_what_permissions_or_policies_rule_out() {
 }
 
 #[test]
-fn digest_of_plan_follows_requests_and_faults_but_not_name() {
-    let digest = |workload: &Workload, options: &TestOptions, suffix: &str| {
-        let setting = Setting::Test { suffix: Some(suffix.into()), service_account: None, has_baseline: false };
+fn digest_of_plan_follows_requests_and_faults_but_not_account() {
+    let digest = |workload: &Workload, options: &TestOptions, account: &str| {
+        let setting = Setting { service_account: Some(account.into()), ..test() };
         Soak::new(workload, options, &setting).unwrap().plan.digest.unwrap()
     };
     let agreed = digest(&shop(), &items(), "a");

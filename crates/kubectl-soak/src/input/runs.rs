@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::manifest::Manifest;
-use soak_api::{SoakRunSpec, stored::Upgradable, spec::soaktemplate::SoakTemplateSpec};
+use soak_api::{SoakRunSpec, spec::soaktemplate::SoakTemplateSpec, stored::Upgradable};
 use soak_plan::{Plan, PlanError, run::template};
 
 /// Templates by name.

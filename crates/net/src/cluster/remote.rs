@@ -2,7 +2,6 @@
 
 use std::{
     convert::Infallible,
-    fmt::Write,
     sync::Arc,
     time::{Duration, Instant},
 };

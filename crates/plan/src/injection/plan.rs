@@ -1,7 +1,5 @@
 //! Parsed spec of an injection, including its random choice.
 
-use std::fmt::Write;
-
 use sha2::{Digest, Sha256};
 
 use crate::{

@@ -22,11 +22,11 @@ use crate::controller::run::{
 use lru::LruCache;
 use parking_lot::Mutex;
 use soak_api::{
-    SoakRun, SoakRunSpec, limits,
+    SoakRun, SoakRunSpec,
     names::{GROUP, label},
     records::{CrdVersion, ObjectState, Provenance, RunRef, Snapshot, SnapshotTrigger},
-    stored,
     spec::{evidence::SnapshotSelection, monitor::ResourceMonitor, selector},
+    stored,
 };
 use soak_expr::render_json;
 use soak_limits::clock;

@@ -16,12 +16,7 @@ use super::{
     pace::Pace,
 };
 use crate::{
-    background::Background,
-    cluster::Running,
-    images::operator_image,
-    kubectl::Kubectl,
-    operator::Operator,
-    workspace,
+    background::Background, cluster::Running, images::operator_image, kubectl::Kubectl, operator::Operator, workspace,
 };
 
 /// Directory of the recordings that `cargo xtask replay` judges.

@@ -19,7 +19,7 @@ use soak_api::{
     spec::fault::{StressFault, StressScope},
     status::injection::JournalEntry,
 };
-use soak_expr::parse_quantity;
+use soak_expr::{parse_bytes, parse_quantity};
 use soak_helper::PROGRAM;
 use soak_limits::clock;
 
@@ -93,7 +93,7 @@ async fn container_entries(
     ctx: &FaultContext<'_>,
     targets: &[DynamicObject],
 ) -> Result<Vec<JournalEntry>, InjectionError> {
-    let (memory, max) = (fault.memory.as_deref().and_then(bytes).unwrap_or(0), ctx.settings.limits.max_bytes);
+    let (memory, max) = (fault.memory.as_deref().and_then(parse_bytes).unwrap_or(0), ctx.settings.limits.max_bytes);
     if memory > max {
         let message =
             format!("stress.memory must be at most {max} bytes; the administrator can raise injections.maxSize");
@@ -122,16 +122,11 @@ fn resources_for_quota(fault: &StressFault) -> Value {
     raise_limits(fault, &resources).unwrap_or(resources)
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the schema allows only whole bytes")]
-fn bytes(quantity: &str) -> Option<u64> {
-    soak_expr::parse_quantity(quantity).map(|bytes| bytes as u64)
-}
-
 /// Returns the resources of the stress container with higher limits, or `None` if its limits allow the load. Default limits come from a
 /// `LimitRange`.
 #[expect(clippy::cast_precision_loss, reason = "the amounts have fewer than 52 bits")]
 fn raise_limits(fault: &StressFault, resources: &Value) -> Option<Value> {
-    let amount = |quantity: &Option<String>| Some(bytes(quantity.as_deref()?)? + OVERHEAD_BYTES);
+    let amount = |quantity: &Option<String>| Some(parse_bytes(quantity.as_deref()?)? + OVERHEAD_BYTES);
     let mut raised = None;
     for (name, needed) in [
         ("cpu", fault.cpu_workers.map(u64::from)),
@@ -151,7 +146,7 @@ fn raise_limits(fault: &StressFault, resources: &Value) -> Option<Value> {
 fn pod_manifest(fault: &StressFault, image: &str, node: &str, until: &str) -> Value {
     let StressFault { cpu_workers, memory, ephemeral_storage, scope: _, container: _ } = fault;
     let mut command = vec![PROGRAM.to_owned(), "stress".into(), "--until".into(), until.to_owned()];
-    let amount = |quantity: &Option<String>| quantity.as_deref().and_then(bytes);
+    let amount = |quantity: &Option<String>| quantity.as_deref().and_then(parse_bytes);
     for (option, value) in [
         ("--cpu-workers", cpu_workers.map(u64::from)),
         ("--memory-bytes", amount(memory)),

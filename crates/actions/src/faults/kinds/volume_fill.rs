@@ -13,10 +13,10 @@ use crate::{
 };
 use soak_api::{
     Reason,
-    spec::fault::{VolumeFillFault, bytes},
+    spec::fault::VolumeFillFault,
     status::injection::{FillTask, JournalEntry, RevertAction},
 };
-use soak_expr::parse_quantity;
+use soak_expr::{parse_bytes, parse_quantity};
 use soak_net::cluster::{
     error::{ApiFailure, Class},
     object::{ObjectClient, is_path_segment},
@@ -41,7 +41,7 @@ impl FaultKind for VolumeFillFault {
                 invalid(format!("has no container {}", self.container.as_deref().unwrap_or_default()))
             })?;
             let volume = choose_volume(&target, self.volume.as_deref()).map_err(invalid)?;
-            let remaining = self.remaining.as_deref().and_then(bytes).unwrap_or(0);
+            let remaining = self.remaining.as_deref().and_then(parse_bytes).unwrap_or(0);
             let mut task = FillTask {
                 name: container::name(ctx, "soak-fill-", index),
                 container: target.spec.name.clone(),

@@ -5,8 +5,6 @@ mod schema;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Write;
-
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 

@@ -18,7 +18,7 @@ use soak_api::{
     findings::FindingKind,
     spec::test::{TestOptions, WorkloadKind},
 };
-use soak_generator::{Purpose, Soak, Workload};
+use soak_generator::{Setting, Soak, Workload};
 use soak_plan::{
     StepKey,
     monitor::{ContainerReadings, MonitorObservation},
@@ -44,8 +44,7 @@ static TEST: LazyLock<World> = LazyLock::new(|| {
     let service = json!({"metadata": {"name": "shop"}, "spec": {"selector": labels, "ports": [{"port": 80}]}});
     workload.services.push(serde_json::from_value(service).unwrap());
     let options = TestOptions { paths: vec!["/".into()], ignore: vec!["cpu".into()], ..TestOptions::default() };
-    let purpose = Purpose::Test { suffix: None, service_account: None, has_baseline: false };
-    let mut spec = Soak::new(&workload, &options, &purpose).unwrap().spec;
+    let mut spec = Soak::new(&workload, &options, &Setting::default()).unwrap().spec;
     spec.phases.truncate(spec.phases.iter().position(|phase| phase.name == "restart").unwrap());
     spec.monitors.retain(|monitor| monitor.pod_leaks.is_some());
     let mut world = World::new(json!({"loads": spec.loads, "phases": spec.phases, "monitors": spec.monitors}));

@@ -6,7 +6,7 @@ use http::{Version, header};
 use http_body_util::BodyExt;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{super::protocol::Endpoint, client::Connection};
+use crate::ephemeral::inspect::{connection::Connection, protocol::Endpoint};
 use soak_api::findings::KeepAlive;
 
 /// Number of attempts. The server may be starting, or be in the middle of a fault.
@@ -68,7 +68,8 @@ async fn stay_idle(endpoint: &Endpoint, time: Duration) -> Option<KeepAlive> {
 
 #[cfg(test)]
 mod tests {
-    use super::{crate::ephemeral::inspect::connection::serve, *};
+    use super::*;
+    use crate::ephemeral::inspect::connection::serve;
 
     const KEPT: &str = "HTTP/1.1 200 OK\r\nserver: uvicorn\r\ncontent-length: 2\r\n\r\nok";
     const LONG: Duration = Duration::from_mins(10);

@@ -8,8 +8,8 @@ use tokio::{
 };
 
 use super::{
+    super::connection::Connection,
     super::protocol::{Endpoint, Liveness},
-    client::Connection,
 };
 use soak_api::findings::Start;
 
@@ -45,7 +45,8 @@ async fn fails(endpoint: &Endpoint) -> bool {
 mod tests {
     use std::cell::Cell;
 
-    use super::{crate::ephemeral::inspect::connection::serve, *};
+    use super::*;
+    use crate::ephemeral::inspect::connection::serve;
 
     async fn failed_seconds(endpoint: Endpoint, age: u64) -> Option<f64> {
         let probe = Liveness { endpoint, timeout: Duration::from_mins(1), allowed: Duration::from_secs(30) };
