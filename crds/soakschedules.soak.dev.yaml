@@ -177,10 +177,10 @@ spec:
                 minimum: 0.0
                 type: integer
               activeRuns:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               calendar:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               conditions:
                 default: []
@@ -234,7 +234,7 @@ spec:
                 minimum: 0.0
                 type: integer
               handledUntil:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               history:
                 description: Index of the history, which `kubectl soak history` prints.
@@ -354,10 +354,10 @@ spec:
                 - scheduledAt
                 type: object
               starting:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               triedGeneration:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               validatedGeneration:
                 default: -1

@@ -60,6 +60,13 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
+  # A namespace whose NetworkPolicies restrict egress can call only its own pods and Services through the operator.
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list]
   # patch increases the count of a repeated event.
   - apiGroups: [events.k8s.io]
     resources: [events]

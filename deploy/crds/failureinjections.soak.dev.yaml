@@ -205,12 +205,9 @@ spec:
                           nullable: true
                           type: string
                         means:
-                          description: 'Deprecated: use mode.'
-                          enum:
-                          - Node
-                          - NetworkPolicy
-                          - EphemeralContainer
+                          description: 'Removed: use mode.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         mode:
                           default: Node
                           description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `connections`, `delay`, `jitter`, `loss`, `bandwidth`, `outgoing`, `peerService`, `peerHosts` or `ports`. `EphemeralContainer`: a container with only the capability `NET_ADMIN` adds that queue, without a helper on the node. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
@@ -295,9 +292,9 @@ spec:
                           - name
                           type: object
                         peers:
-                          description: 'Deprecated: use peerSelector.'
-                          maxLength: 4096
+                          description: 'Removed: use peerSelector.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         ports:
                           description: TCP and UDP ports of the peers or of the target to which the fault is limited. Defaults to all traffic.
                           items:
@@ -355,9 +352,9 @@ spec:
                               type: object
                           type: object
                         pods:
-                          description: 'Deprecated: use podSelector.'
-                          maxLength: 4096
+                          description: 'Removed: use podSelector.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       type: object
                     patch:
                       description: Fault that changes fields of an object.
@@ -440,11 +437,9 @@ spec:
                       nullable: true
                       properties:
                         failedWhen:
-                          description: 'Deprecated: use failureCondition.'
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
+                          description: 'Removed: use failureCondition.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         failureCondition:
                           description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
                           maxLength: 4096
@@ -452,11 +447,9 @@ spec:
                           nullable: true
                           type: string
                         injectedWhen:
-                          description: 'Deprecated: use successCondition.'
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
+                          description: 'Removed: use successCondition.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         manifest:
                           description: Manifest of the object, with `apiVersion` and `kind`. `metadata.name` defaults to a generated name, and `metadata.namespace` to the namespace of the injection.
                           type: object
@@ -499,10 +492,9 @@ spec:
                           nullable: true
                           type: integer
                         diskMegabytes:
-                          description: 'Deprecated: use ephemeralStorage.'
-                          maximum: 1048576
-                          minimum: 1
+                          description: 'Removed: use ephemeralStorage.'
                           type: integer
+                          x-kubernetes-preserve-unknown-fields: true
                         ephemeralStorage:
                           description: Amount of the node's ephemeral storage to use, such as `1Gi`.
                           nullable: true
@@ -514,10 +506,9 @@ spec:
                           pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
                           type: string
                         memoryMegabytes:
-                          description: 'Deprecated: use memory.'
-                          maximum: 1048576
-                          minimum: 1
+                          description: 'Removed: use memory.'
                           type: integer
+                          x-kubernetes-preserve-unknown-fields: true
                         scope:
                           description: Resources that a `stress` fault competes for.
                           enum:
@@ -565,9 +556,9 @@ spec:
                           nullable: true
                           type: string
                         labelSelector:
-                          description: 'Deprecated: use selector.'
-                          maxLength: 4096
+                          description: 'Removed: use selector.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         name:
                           description: Name of a single object. Must not be set together with `selector`, `count` or `percent`.
                           maxLength: 253
@@ -684,10 +675,9 @@ spec:
                               nullable: true
                               type: string
                             expect:
-                              description: 'Deprecated: use successCondition.'
-                              maxLength: 4096
-                              minLength: 1
+                              description: 'Removed: use successCondition.'
                               type: string
+                              x-kubernetes-preserve-unknown-fields: true
                             headers:
                               description: HTTP headers of the request.
                               items:
@@ -900,13 +890,9 @@ spec:
                           maxProperties: 8
                           type: object
                         direction:
-                          description: 'Deprecated: use stream.'
-                          enum:
-                          - Downstream
-                          - Upstream
-                          - ToClient
-                          - ToServer
+                          description: 'Removed: use stream.'
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         disabled:
                           description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                           type: boolean
@@ -1466,12 +1452,9 @@ spec:
                     nullable: true
                     type: string
                   means:
-                    description: 'Deprecated: use mode.'
-                    enum:
-                    - Node
-                    - NetworkPolicy
-                    - EphemeralContainer
+                    description: 'Removed: use mode.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   mode:
                     default: Node
                     description: 'Mechanism that blocks the connections. `Node` (default): a helper pod on the node adds routes, or a packet queue if the fault has `connections`, `delay`, `jitter`, `loss`, `bandwidth`, `outgoing`, `peerService`, `peerHosts` or `ports`. `EphemeralContainer`: a container with only the capability `NET_ADMIN` adds that queue, without a helper on the node. `NetworkPolicy`: a NetworkPolicy, which the network plugin of the cluster must enforce. It can''t isolate one of several pods with the same labels.'
@@ -1556,9 +1539,9 @@ spec:
                     - name
                     type: object
                   peers:
-                    description: 'Deprecated: use peerSelector.'
-                    maxLength: 4096
+                    description: 'Removed: use peerSelector.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   ports:
                     description: TCP and UDP ports of the peers or of the target to which the fault is limited. Defaults to all traffic.
                     items:
@@ -1616,9 +1599,9 @@ spec:
                         type: object
                     type: object
                   pods:
-                    description: 'Deprecated: use podSelector.'
-                    maxLength: 4096
+                    description: 'Removed: use podSelector.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
               onNoTarget:
                 default: Fail
@@ -1629,790 +1612,12 @@ spec:
                 - Wait
                 type: string
               oneOf:
-                description: 'Deprecated: use alternatives.'
+                description: 'Removed: use alternatives.'
                 items:
-                  properties:
-                    clients:
-                      nullable: true
-                      properties:
-                        behavior:
-                          enum:
-                          - Abort
-                          - ConnectAndClose
-                          - Burst
-                          - UnknownPaths
-                          type: string
-                        count:
-                          maximum: 10000.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        https:
-                          type: boolean
-                        load:
-                          maxLength: 128
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        loadSpec:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        path:
-                          maxLength: 2048
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        port:
-                          maximum: 65535.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        rate:
-                          maximum: 500.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        request:
-                          maxLength: 256
-                          minLength: 1
-                          nullable: true
-                          type: string
-                      required:
-                      - behavior
-                      type: object
-                    delete:
-                      nullable: true
-                      properties:
-                        restore:
-                          type: boolean
-                      type: object
-                    dns:
-                      nullable: true
-                      properties:
-                        servers:
-                          items:
-                            maxLength: 64
-                            minLength: 1
-                            type: string
-                          maxItems: 8
-                          type: array
-                      type: object
-                    name:
-                      maxLength: 40
-                      minLength: 1
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                      type: string
-                    network:
-                      nullable: true
-                      properties:
-                        addresses:
-                          items:
-                            maxLength: 64
-                            minLength: 1
-                            type: string
-                          maxItems: 64
-                          type: array
-                        allowNoPeers:
-                          type: boolean
-                        bandwidth:
-                          maxLength: 16
-                          nullable: true
-                          type: string
-                        connections:
-                          enum:
-                          - Stall
-                          - Reset
-                          - Dead
-                          nullable: true
-                          type: string
-                        countTraffic:
-                          type: boolean
-                        delay:
-                          maxLength: 32
-                          nullable: true
-                          type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
-                        except:
-                          items:
-                            maxLength: 64
-                            minLength: 1
-                            type: string
-                          maxItems: 64
-                          type: array
-                        jitter:
-                          maxLength: 32
-                          nullable: true
-                          type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
-                        loss:
-                          maxLength: 12
-                          nullable: true
-                          type: string
-                        means:
-                          enum:
-                          - Node
-                          - NetworkPolicy
-                          - EphemeralContainer
-                          type: string
-                        mode:
-                          default: Node
-                          enum:
-                          - Node
-                          - NetworkPolicy
-                          - EphemeralContainer
-                          type: string
-                        outgoing:
-                          type: boolean
-                        peerCount:
-                          maximum: 1000.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        peerHosts:
-                          items:
-                            maxLength: 253
-                            minLength: 1
-                            type: string
-                          maxItems: 16
-                          type: array
-                        peerSelector:
-                          properties:
-                            matchExpressions:
-                              items:
-                                properties:
-                                  key:
-                                    maxLength: 1024
-                                    type: string
-                                  operator:
-                                    enum:
-                                    - In
-                                    - NotIn
-                                    - Exists
-                                    - DoesNotExist
-                                    type: string
-                                  values:
-                                    items:
-                                      maxLength: 1024
-                                      type: string
-                                    maxItems: 32
-                                    type: array
-                                required:
-                                - key
-                                - operator
-                                type: object
-                              maxItems: 32
-                              type: array
-                            matchLabels:
-                              additionalProperties:
-                                maxLength: 1024
-                                type: string
-                              maxProperties: 32
-                              type: object
-                          type: object
-                        peerService:
-                          nullable: true
-                          properties:
-                            name:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 63
-                              minLength: 1
-                              nullable: true
-                              type: string
-                          required:
-                          - name
-                          type: object
-                        peers:
-                          maxLength: 4096
-                          type: string
-                        ports:
-                          items:
-                            maximum: 65535.0
-                            minimum: 1.0
-                            type: integer
-                          maxItems: 16
-                          type: array
-                      type: object
-                    node:
-                      nullable: true
-                      properties:
-                        drain:
-                          type: boolean
-                        podSelector:
-                          properties:
-                            matchExpressions:
-                              items:
-                                properties:
-                                  key:
-                                    maxLength: 1024
-                                    type: string
-                                  operator:
-                                    enum:
-                                    - In
-                                    - NotIn
-                                    - Exists
-                                    - DoesNotExist
-                                    type: string
-                                  values:
-                                    items:
-                                      maxLength: 1024
-                                      type: string
-                                    maxItems: 32
-                                    type: array
-                                required:
-                                - key
-                                - operator
-                                type: object
-                              maxItems: 32
-                              type: array
-                            matchLabels:
-                              additionalProperties:
-                                maxLength: 1024
-                                type: string
-                              maxProperties: 32
-                              type: object
-                          type: object
-                        pods:
-                          maxLength: 4096
-                          type: string
-                      type: object
-                    patch:
-                      nullable: true
-                      properties:
-                        patch:
-                          x-kubernetes-preserve-unknown-fields: true
-                        type:
-                          default: Merge
-                          enum:
-                          - Merge
-                          - JSON
-                          - Strategic
-                          - Json
-                          type: string
-                      required:
-                      - patch
-                      type: object
-                    podKill:
-                      nullable: true
-                      properties:
-                        evict:
-                          type: boolean
-                        force:
-                          type: boolean
-                        gracePeriod:
-                          maxLength: 32
-                          nullable: true
-                          type: string
-                          x-kubernetes-validations:
-                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
-                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
-                        oneByOne:
-                          type: boolean
-                        withinBudget:
-                          type: boolean
-                      type: object
-                    process:
-                      nullable: true
-                      properties:
-                        container:
-                          maxLength: 63
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        signal:
-                          default: SIGSTOP
-                          enum:
-                          - SIGSTOP
-                          - SIGKILL
-                          - SIGTERM
-                          - SIGINT
-                          - SIGHUP
-                          - SIGQUIT
-                          - SIGUSR1
-                          - SIGUSR2
-                          - Pause
-                          - Kill
-                          - Term
-                          - Int
-                          - Hup
-                          - Quit
-                          - Usr1
-                          - Usr2
-                          type: string
-                      type: object
-                    resource:
-                      nullable: true
-                      properties:
-                        failedWhen:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        failureCondition:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        injectedWhen:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        manifest:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        successCondition:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
-                          type: string
-                      required:
-                      - manifest
-                      type: object
-                    scale:
-                      nullable: true
-                      properties:
-                        replicas:
-                          maximum: 10000.0
-                          minimum: 0.0
-                          type: integer
-                      required:
-                      - replicas
-                      type: object
-                    stress:
-                      nullable: true
-                      properties:
-                        container:
-                          maxLength: 63
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        cpuWorkers:
-                          maximum: 256.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        diskMegabytes:
-                          maximum: 1048576
-                          minimum: 1
-                          type: integer
-                        ephemeralStorage:
-                          nullable: true
-                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
-                          type: string
-                        memory:
-                          nullable: true
-                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
-                          type: string
-                        memoryMegabytes:
-                          maximum: 1048576
-                          minimum: 1
-                          type: integer
-                        scope:
-                          enum:
-                          - Node
-                          - Container
-                          nullable: true
-                          type: string
-                      type: object
-                      x-kubernetes-validations:
-                      - message: at least one of cpuWorkers, memory and ephemeralStorage is required
-                        rule: has(self.cpuWorkers) || (has(self.memory) || has(self.memoryMegabytes)) || (has(self.ephemeralStorage) || has(self.diskMegabytes))
-                    target:
-                      nullable: true
-                      properties:
-                        apiVersion:
-                          maxLength: 317
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        count:
-                          maximum: 64.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        filter:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        groupBy:
-                          enum:
-                          - Node
-                          - Zone
-                          nullable: true
-                          type: string
-                        kind:
-                          maxLength: 63
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        labelSelector:
-                          maxLength: 4096
-                          type: string
-                        name:
-                          maxLength: 253
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        namespace:
-                          maxLength: 253
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        order:
-                          enum:
-                          - Random
-                          - Oldest
-                          nullable: true
-                          type: string
-                        owner:
-                          nullable: true
-                          properties:
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                          required:
-                          - kind
-                          - name
-                          type: object
-                        percent:
-                          maximum: 100.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        probe:
-                          anyOf:
-                          - required:
-                            - successCondition
-                          - required:
-                            - expect
-                          nullable: true
-                          properties:
-                            auth:
-                              nullable: true
-                              properties:
-                                basic:
-                                  nullable: true
-                                  properties:
-                                    secretName:
-                                      maxLength: 253
-                                      minLength: 1
-                                      type: string
-                                  required:
-                                  - secretName
-                                  type: object
-                                bearerToken:
-                                  nullable: true
-                                  properties:
-                                    configMapKeyRef:
-                                      nullable: true
-                                      properties:
-                                        key:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                      required:
-                                      - key
-                                      - name
-                                      type: object
-                                    secretKeyRef:
-                                      nullable: true
-                                      properties:
-                                        key:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                      required:
-                                      - key
-                                      - name
-                                      type: object
-                                  type: object
-                              type: object
-                            body:
-                              maxLength: 16384
-                              nullable: true
-                              type: string
-                            expect:
-                              maxLength: 4096
-                              minLength: 1
-                              type: string
-                            headers:
-                              items:
-                                properties:
-                                  name:
-                                    maxLength: 256
-                                    minLength: 1
-                                    type: string
-                                  value:
-                                    maxLength: 4096
-                                    nullable: true
-                                    type: string
-                                  valueFrom:
-                                    nullable: true
-                                    properties:
-                                      configMapKeyRef:
-                                        nullable: true
-                                        properties:
-                                          key:
-                                            maxLength: 253
-                                            minLength: 1
-                                            type: string
-                                          name:
-                                            maxLength: 253
-                                            minLength: 1
-                                            type: string
-                                        required:
-                                        - key
-                                        - name
-                                        type: object
-                                      secretKeyRef:
-                                        nullable: true
-                                        properties:
-                                          key:
-                                            maxLength: 253
-                                            minLength: 1
-                                            type: string
-                                          name:
-                                            maxLength: 253
-                                            minLength: 1
-                                            type: string
-                                        required:
-                                        - key
-                                        - name
-                                        type: object
-                                    type: object
-                                required:
-                                - name
-                                type: object
-                              maxItems: 16
-                              type: array
-                              x-kubernetes-list-map-keys:
-                              - name
-                              x-kubernetes-list-type: map
-                            method:
-                              nullable: true
-                              pattern: ^(GET|HEAD|POST|PUT)$
-                              type: string
-                            successCondition:
-                              maxLength: 4096
-                              minLength: 1
-                              type: string
-                            tls:
-                              nullable: true
-                              properties:
-                                caBundle:
-                                  maxLength: 65536
-                                  nullable: true
-                                  type: string
-                                caBundleFrom:
-                                  nullable: true
-                                  properties:
-                                    configMapKeyRef:
-                                      nullable: true
-                                      properties:
-                                        key:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                      required:
-                                      - key
-                                      - name
-                                      type: object
-                                    secretKeyRef:
-                                      nullable: true
-                                      properties:
-                                        key:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 253
-                                          minLength: 1
-                                          type: string
-                                      required:
-                                      - key
-                                      - name
-                                      type: object
-                                  type: object
-                                clientCertificate:
-                                  nullable: true
-                                  properties:
-                                    secretName:
-                                      maxLength: 253
-                                      minLength: 1
-                                      type: string
-                                  required:
-                                  - secretName
-                                  type: object
-                                insecureSkipVerify:
-                                  type: boolean
-                                serverName:
-                                  maxLength: 253
-                                  minLength: 1
-                                  nullable: true
-                                  type: string
-                              type: object
-                            url:
-                              maxLength: 2048
-                              minLength: 1
-                              type: string
-                          required:
-                          - url
-                          type: object
-                        selector:
-                          properties:
-                            matchExpressions:
-                              items:
-                                properties:
-                                  key:
-                                    maxLength: 1024
-                                    type: string
-                                  operator:
-                                    enum:
-                                    - In
-                                    - NotIn
-                                    - Exists
-                                    - DoesNotExist
-                                    type: string
-                                  values:
-                                    items:
-                                      maxLength: 1024
-                                      type: string
-                                    maxItems: 32
-                                    type: array
-                                required:
-                                - key
-                                - operator
-                                type: object
-                              maxItems: 32
-                              type: array
-                            matchLabels:
-                              additionalProperties:
-                                maxLength: 1024
-                                type: string
-                              maxProperties: 32
-                              type: object
-                          type: object
-                      type: object
-                      x-kubernetes-validations:
-                      - message: count and percent must not be set together
-                        rule: '!(has(self.count) && has(self.percent))'
-                      - message: name must not be set together with selector, count or percent
-                        rule: '!(has(self.name) && ((has(self.selector) || has(self.labelSelector)) || has(self.count) || has(self.percent)))'
-                    toxiproxy:
-                      nullable: true
-                      properties:
-                        attributes:
-                          additionalProperties:
-                            format: int64
-                            type: integer
-                          maxProperties: 8
-                          type: object
-                        direction:
-                          enum:
-                          - Downstream
-                          - Upstream
-                          - ToClient
-                          - ToServer
-                          type: string
-                        disabled:
-                          type: boolean
-                        proxies:
-                          items:
-                            maxLength: 253
-                            minLength: 1
-                            type: string
-                          maxItems: 64
-                          minItems: 1
-                          type: array
-                        stream:
-                          default: Downstream
-                          enum:
-                          - Downstream
-                          - Upstream
-                          - ToClient
-                          - ToServer
-                          type: string
-                        toxicityPercent:
-                          maximum: 100.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        type:
-                          nullable: true
-                          pattern: ^(latency|bandwidth|slow_close|timeout|reset_peer|slicer|limit_data)$
-                          type: string
-                        url:
-                          maxLength: 2048
-                          minLength: 1
-                          pattern: ^https?://
-                          type: string
-                      required:
-                      - proxies
-                      - url
-                      type: object
-                      x-kubernetes-validations:
-                      - message: 'either type or disabled: true is required'
-                        rule: has(self.type) != (has(self.disabled) && self.disabled)
-                    volumeFill:
-                      nullable: true
-                      properties:
-                        container:
-                          maxLength: 63
-                          minLength: 1
-                          nullable: true
-                          type: string
-                        remaining:
-                          nullable: true
-                          pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
-                          type: string
-                        usedPercent:
-                          maximum: 100.0
-                          minimum: 1.0
-                          nullable: true
-                          type: integer
-                        volume:
-                          maxLength: 63
-                          minLength: 1
-                          nullable: true
-                          type: string
-                      type: object
-                  required:
-                  - name
                   type: object
-                  x-kubernetes-validations:
-                  - message: an alternative must have exactly one of podKill, delete, scale, patch, process, network, clients, dns, toxiproxy, stress, volumeFill, node, resource
-                    rule: '[has(self.podKill), has(self.delete), has(self.scale), has(self.patch), has(self.process), has(self.network), has(self.clients), has(self.dns), has(self.toxiproxy), has(self.stress), has(self.volumeFill), has(self.node), has(self.resource)].exists_one(set, set)'
-                maxItems: 16
-                minItems: 1
+                  x-kubernetes-preserve-unknown-fields: true
                 type: array
-                x-kubernetes-list-map-keys:
-                - name
-                x-kubernetes-list-type: map
+                x-kubernetes-preserve-unknown-fields: true
               patch:
                 description: Fault that changes fields of an object.
                 nullable: true
@@ -2605,10 +1810,9 @@ spec:
                         nullable: true
                         type: string
                       expect:
-                        description: 'Deprecated: use successCondition.'
-                        maxLength: 4096
-                        minLength: 1
+                        description: 'Removed: use successCondition.'
                         type: string
+                        x-kubernetes-preserve-unknown-fields: true
                       headers:
                         description: HTTP headers of the request.
                         items:
@@ -2764,30 +1968,9 @@ spec:
                     - url
                     type: object
                   resource:
-                    description: 'Deprecated: use objectRef.'
-                    nullable: true
-                    properties:
-                      apiVersion:
-                        maxLength: 317
-                        minLength: 1
-                        type: string
-                      kind:
-                        maxLength: 63
-                        minLength: 1
-                        type: string
-                      name:
-                        maxLength: 1024
-                        minLength: 1
-                        type: string
-                      namespace:
-                        maxLength: 1024
-                        nullable: true
-                        type: string
-                    required:
-                    - apiVersion
-                    - kind
-                    - name
+                    description: 'Removed: use objectRef.'
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   successCondition:
                     description: CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.
                     maxLength: 4096
@@ -2803,11 +1986,9 @@ spec:
                     - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
                       rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                   until:
-                    description: 'Deprecated: use successCondition.'
-                    maxLength: 4096
-                    minLength: 1
-                    nullable: true
+                    description: 'Removed: use successCondition.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
                 x-kubernetes-validations:
                 - message: either probe or both objectRef and successCondition are required, or load
@@ -2817,11 +1998,9 @@ spec:
                 nullable: true
                 properties:
                   failedWhen:
-                    description: 'Deprecated: use failureCondition.'
-                    maxLength: 4096
-                    minLength: 1
-                    nullable: true
+                    description: 'Removed: use failureCondition.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   failureCondition:
                     description: CEL condition on `object` under which the injection fails. The operator evaluates it until the fault ends. A missing field counts as false. Any other error fails the injection if the fault is active.
                     maxLength: 4096
@@ -2829,11 +2008,9 @@ spec:
                     nullable: true
                     type: string
                   injectedWhen:
-                    description: 'Deprecated: use successCondition.'
-                    maxLength: 4096
-                    minLength: 1
-                    nullable: true
+                    description: 'Removed: use successCondition.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   manifest:
                     description: Manifest of the object, with `apiVersion` and `kind`. `metadata.name` defaults to a generated name, and `metadata.namespace` to the namespace of the injection.
                     type: object
@@ -2901,10 +2078,9 @@ spec:
                     nullable: true
                     type: integer
                   diskMegabytes:
-                    description: 'Deprecated: use ephemeralStorage.'
-                    maximum: 1048576
-                    minimum: 1
+                    description: 'Removed: use ephemeralStorage.'
                     type: integer
+                    x-kubernetes-preserve-unknown-fields: true
                   ephemeralStorage:
                     description: Amount of the node's ephemeral storage to use, such as `1Gi`.
                     nullable: true
@@ -2916,10 +2092,9 @@ spec:
                     pattern: ^[1-9][0-9]{0,5}(k|M|G|Ki|Mi|Gi)$
                     type: string
                   memoryMegabytes:
-                    description: 'Deprecated: use memory.'
-                    maximum: 1048576
-                    minimum: 1
+                    description: 'Removed: use memory.'
                     type: integer
+                    x-kubernetes-preserve-unknown-fields: true
                   scope:
                     description: Resources that a `stress` fault competes for.
                     enum:
@@ -2967,9 +2142,9 @@ spec:
                     nullable: true
                     type: string
                   labelSelector:
-                    description: 'Deprecated: use selector.'
-                    maxLength: 4096
+                    description: 'Removed: use selector.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   name:
                     description: Name of a single object. Must not be set together with `selector`, `count` or `percent`.
                     maxLength: 253
@@ -3086,10 +2261,9 @@ spec:
                         nullable: true
                         type: string
                       expect:
-                        description: 'Deprecated: use successCondition.'
-                        maxLength: 4096
-                        minLength: 1
+                        description: 'Removed: use successCondition.'
                         type: string
+                        x-kubernetes-preserve-unknown-fields: true
                       headers:
                         description: HTTP headers of the request.
                         items:
@@ -3302,13 +2476,9 @@ spec:
                     maxProperties: 8
                     type: object
                   direction:
-                    description: 'Deprecated: use stream.'
-                    enum:
-                    - Downstream
-                    - Upstream
-                    - ToClient
-                    - ToServer
+                    description: 'Removed: use stream.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   disabled:
                     description: Whether to disable the proxies instead of adding a toxic. This closes their connections and rejects new ones.
                     type: boolean
@@ -3401,10 +2571,10 @@ spec:
             nullable: true
             properties:
               acceptedAt:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               candidates:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               cluster:
                 description: ID of the cluster, which contains the UID of its namespace `kube-system` and a digest of its URL and certificate authority.
@@ -3465,10 +2635,10 @@ spec:
                 nullable: true
                 type: string
               ending:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               failure:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               failureMessage:
                 description: Error that caused the injection to fail. If the injection was aborted before it started, the error that blocked its start.
@@ -3662,7 +2832,7 @@ spec:
                           type: string
                       type: object
                     undo:
-                      description: Deprecated.
+                      description: Removed.
                       x-kubernetes-preserve-unknown-fields: true
                     warning:
                       description: Safeguard that is missing because the injection lacks a permission.
@@ -3753,7 +2923,7 @@ spec:
                 nullable: true
                 type: string
               revertingAt:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               shortfall:
                 description: Way in which a fault has done less than its spec says.
@@ -3767,7 +2937,7 @@ spec:
                 nullable: true
                 type: string
               target:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               targetSummary:
                 default: ''

@@ -92,9 +92,8 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - manifest
                       type: object
@@ -165,32 +164,11 @@ spec:
                           - name
                           type: object
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         wait:
                           default: true
                           type: boolean
@@ -282,10 +260,8 @@ spec:
                           nullable: true
                           type: string
                         expect:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         headers:
                           items:
                             properties:
@@ -449,9 +425,8 @@ spec:
                           nullable: true
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         template:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -472,32 +447,14 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - spec
                       type: object
                     jobTemplate:
-                      nullable: true
-                      properties:
-                        cluster:
-                          maxLength: 40
-                          nullable: true
-                          type: string
-                        metadata:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        spec:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        target:
-                          maxLength: 40
-                          nullable: true
-                          type: string
-                      required:
-                      - spec
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     list:
                       nullable: true
                       properties:
@@ -614,9 +571,8 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             type: object
@@ -685,32 +641,11 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 type: boolean
@@ -779,10 +714,8 @@ spec:
                                 nullable: true
                                 type: string
                               expect:
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               headers:
                                 items:
                                   properties:
@@ -946,9 +879,8 @@ spec:
                                 nullable: true
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -969,32 +901,14 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - spec
                             type: object
                           jobTemplate:
-                            nullable: true
-                            properties:
-                              cluster:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                              metadata:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              spec:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              target:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                            required:
-                            - spec
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           list:
                             nullable: true
                             properties:
@@ -1125,36 +1039,15 @@ spec:
                               patch:
                                 x-kubernetes-preserve-unknown-fields: true
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               subresource:
                                 maxLength: 63
                                 nullable: true
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               type:
                                 default: Merge
                                 enum:
@@ -1240,13 +1133,11 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               resultsFile:
-                                maxLength: 512
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -1279,9 +1170,8 @@ spec:
                                 minLength: 1
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             - successCondition
@@ -1345,32 +1235,11 @@ spec:
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 type: boolean
@@ -1411,10 +1280,8 @@ spec:
                                 nullable: true
                                 type: string
                               failWhen:
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               failureCondition:
                                 maxLength: 4096
                                 minLength: 1
@@ -1444,40 +1311,18 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               successCondition:
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               until:
-                                maxLength: 4096
-                                minLength: 1
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             type: object
                           when:
                             maxLength: 4096
@@ -1531,36 +1376,15 @@ spec:
                         patch:
                           x-kubernetes-preserve-unknown-fields: true
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         subresource:
                           maxLength: 63
                           nullable: true
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         type:
                           default: Merge
                           enum:
@@ -1646,13 +1470,11 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         resultsFile:
-                          maxLength: 512
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         template:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -1690,9 +1512,8 @@ spec:
                           minLength: 1
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - manifest
                       - successCondition
@@ -1756,32 +1577,11 @@ spec:
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         wait:
                           default: true
                           type: boolean
@@ -1822,10 +1622,8 @@ spec:
                           nullable: true
                           type: string
                         failWhen:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         failureCondition:
                           maxLength: 4096
                           minLength: 1
@@ -1855,40 +1653,18 @@ spec:
                           - name
                           type: object
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         successCondition:
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         until:
-                          maxLength: 4096
-                          minLength: 1
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       type: object
                     when:
                       maxLength: 4096
@@ -2402,25 +2178,9 @@ spec:
                     type: array
                 type: object
               exclusive:
-                anyOf:
-                - required:
-                  - name
-                - required:
-                  - key
-                description: 'Deprecated: use mutex.'
-                nullable: true
-                properties:
-                  key:
-                    maxLength: 63
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                    type: string
-                  name:
-                    maxLength: 63
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                    type: string
+                description: 'Removed: use mutex.'
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               failurePolicy:
                 description: Conditions under which failed cycles end the run early.
                 properties:
@@ -2483,10 +2243,9 @@ spec:
                   description: Failure injection that runs alongside the steps of a phase. The fault is reverted when the phase ends, or earlier.
                   properties:
                     atPhase:
-                      description: 'Deprecated: use phase.'
-                      maxLength: 40
-                      minLength: 1
+                      description: 'Removed: use phase.'
                       type: string
+                      x-kubernetes-preserve-unknown-fields: true
                     cluster:
                       description: Role or cluster on which the fault is injected. Defaults to the operator's cluster.
                       maxLength: 40
@@ -2499,11 +2258,9 @@ spec:
                       nullable: true
                       type: integer
                     every:
-                      description: 'Deprecated: use cycleInterval.'
-                      maximum: 1000000.0
-                      minimum: 1.0
-                      nullable: true
+                      description: 'Removed: use cycleInterval.'
                       type: integer
+                      x-kubernetes-preserve-unknown-fields: true
                     initialDelay:
                       description: Delay between the start of the phase and the injection. Defaults to 0s.
                       maxLength: 32
@@ -2521,10 +2278,9 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     offset:
-                      description: 'Deprecated: use initialDelay.'
-                      maxLength: 32
-                      nullable: true
+                      description: 'Removed: use initialDelay.'
                       type: string
+                      x-kubernetes-preserve-unknown-fields: true
                     phase:
                       description: Name of the phase during which the fault is injected. It can contain parameters, as in `${params.NAME}`.
                       maxLength: 40
@@ -2537,10 +2293,9 @@ spec:
                       pattern: ^(0(\.[0-9]+)?|1(\.0+)?)$
                       type: string
                     target:
-                      description: 'Deprecated: use cluster.'
-                      maxLength: 40
-                      nullable: true
+                      description: 'Removed: use cluster.'
                       type: string
+                      x-kubernetes-preserve-unknown-fields: true
                     template:
                       description: Spec of the `FailureInjection`, with the same rules as in an `inject` step.
                       type: object
@@ -4303,12 +4058,9 @@ spec:
                       nullable: true
                       properties:
                         labels:
-                          additionalProperties:
-                            maxLength: 1024
-                            type: string
-                          description: 'Deprecated: use selector.'
-                          maxProperties: 32
+                          description: 'Removed: use selector.'
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         namespace:
                           description: Namespace of the pods. Defaults to the namespace of the run.
                           maxLength: 1024
@@ -4993,12 +4745,9 @@ spec:
                           minLength: 1
                           type: string
                         labels:
-                          additionalProperties:
-                            maxLength: 1024
-                            type: string
-                          description: 'Deprecated: use selector.'
-                          maxProperties: 32
+                          description: 'Removed: use selector.'
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         name:
                           description: Name of a single object. If unset, `selector` applies.
                           maxLength: 1024
@@ -5054,10 +4803,9 @@ spec:
                       - kind
                       type: object
                     target:
-                      description: 'Deprecated: use cluster.'
-                      maxLength: 40
-                      nullable: true
+                      description: 'Removed: use cluster.'
                       type: string
+                      x-kubernetes-preserve-unknown-fields: true
                     value:
                       description: 'CEL expression for the sample, which must be a number or a boolean. The default depends on the source: 1 for each object, the number of restarts of a pod (`podHealth`), its memory in bytes (`podUsage`, `podLeaks`), its new matching lines (`podLogs`), the value of a time series, or the response time in milliseconds.'
                       maxLength: 4096
@@ -5082,11 +4830,9 @@ spec:
                 nullable: true
                 properties:
                   key:
-                    description: 'Deprecated: use name.'
-                    maxLength: 63
-                    minLength: 1
-                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    description: 'Removed: use name.'
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                   name:
                     description: Name of the mutex. Runs in the same namespace with the same mutex execute one at a time.
                     maxLength: 63
@@ -5259,10 +5005,9 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             type: object
@@ -5348,34 +5093,13 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
+                                description: 'Removed: use objectRef.'
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 description: Whether to wait until the object no longer exists. Defaults to `true`.
@@ -5487,11 +5211,9 @@ spec:
                                 nullable: true
                                 type: string
                               expect:
-                                description: 'Deprecated: use successCondition.'
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
+                                description: 'Removed: use successCondition.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               headers:
                                 description: HTTP headers of the request.
                                 items:
@@ -5690,10 +5412,9 @@ spec:
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 description: Spec of the `FailureInjection`. `serviceAccountName` defaults to that of the run. Write expressions that only the injection can evaluate with two dollar signs, as in `$${object.status.podIP}`.
                                 type: object
@@ -5719,34 +5440,16 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - spec
                             type: object
                           jobTemplate:
-                            description: 'Deprecated: use job.'
-                            nullable: true
-                            properties:
-                              cluster:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                              metadata:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              spec:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              target:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                            required:
-                            - spec
+                            description: 'Removed: use job.'
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           list:
                             description: Objects to list. The step returns the outputs `count` and `names` (comma-separated). Both omit objects that are being deleted. The output `terminating` is the number of those objects.
                             nullable: true
@@ -7278,9 +6981,8 @@ spec:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                   required:
                                   - manifest
                                   type: object
@@ -7349,32 +7051,11 @@ spec:
                                       - name
                                       type: object
                                     resource:
-                                      properties:
-                                        apiVersion:
-                                          maxLength: 317
-                                          minLength: 1
-                                          type: string
-                                        kind:
-                                          maxLength: 63
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 1024
-                                          minLength: 1
-                                          type: string
-                                        namespace:
-                                          maxLength: 1024
-                                          nullable: true
-                                          type: string
-                                      required:
-                                      - apiVersion
-                                      - kind
-                                      - name
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     wait:
                                       default: true
                                       type: boolean
@@ -7443,10 +7124,8 @@ spec:
                                       nullable: true
                                       type: string
                                     expect:
-                                      maxLength: 4096
-                                      minLength: 1
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     headers:
                                       items:
                                         properties:
@@ -7610,9 +7289,8 @@ spec:
                                       nullable: true
                                       type: string
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     template:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
@@ -7633,32 +7311,14 @@ spec:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                   required:
                                   - spec
                                   type: object
                                 jobTemplate:
-                                  nullable: true
-                                  properties:
-                                    cluster:
-                                      maxLength: 40
-                                      nullable: true
-                                      type: string
-                                    metadata:
-                                      type: object
-                                      x-kubernetes-preserve-unknown-fields: true
-                                    spec:
-                                      type: object
-                                      x-kubernetes-preserve-unknown-fields: true
-                                    target:
-                                      maxLength: 40
-                                      nullable: true
-                                      type: string
-                                  required:
-                                  - spec
                                   type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 list:
                                   nullable: true
                                   properties:
@@ -7789,36 +7449,15 @@ spec:
                                     patch:
                                       x-kubernetes-preserve-unknown-fields: true
                                     resource:
-                                      properties:
-                                        apiVersion:
-                                          maxLength: 317
-                                          minLength: 1
-                                          type: string
-                                        kind:
-                                          maxLength: 63
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 1024
-                                          minLength: 1
-                                          type: string
-                                        namespace:
-                                          maxLength: 1024
-                                          nullable: true
-                                          type: string
-                                      required:
-                                      - apiVersion
-                                      - kind
-                                      - name
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     subresource:
                                       maxLength: 63
                                       nullable: true
                                       type: string
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     type:
                                       default: Merge
                                       enum:
@@ -7904,13 +7543,11 @@ spec:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
                                     resultsFile:
-                                      maxLength: 512
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     template:
                                       type: object
                                       x-kubernetes-preserve-unknown-fields: true
@@ -7943,9 +7580,8 @@ spec:
                                       minLength: 1
                                       type: string
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                   required:
                                   - manifest
                                   - successCondition
@@ -8009,32 +7645,11 @@ spec:
                                       minimum: 0.0
                                       x-kubernetes-int-or-string: true
                                     resource:
-                                      properties:
-                                        apiVersion:
-                                          maxLength: 317
-                                          minLength: 1
-                                          type: string
-                                        kind:
-                                          maxLength: 63
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 1024
-                                          minLength: 1
-                                          type: string
-                                        namespace:
-                                          maxLength: 1024
-                                          nullable: true
-                                          type: string
-                                      required:
-                                      - apiVersion
-                                      - kind
-                                      - name
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     wait:
                                       default: true
                                       type: boolean
@@ -8075,10 +7690,8 @@ spec:
                                       nullable: true
                                       type: string
                                     failWhen:
-                                      maxLength: 4096
-                                      minLength: 1
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     failureCondition:
                                       maxLength: 4096
                                       minLength: 1
@@ -8108,40 +7721,18 @@ spec:
                                       - name
                                       type: object
                                     resource:
-                                      properties:
-                                        apiVersion:
-                                          maxLength: 317
-                                          minLength: 1
-                                          type: string
-                                        kind:
-                                          maxLength: 63
-                                          minLength: 1
-                                          type: string
-                                        name:
-                                          maxLength: 1024
-                                          minLength: 1
-                                          type: string
-                                        namespace:
-                                          maxLength: 1024
-                                          nullable: true
-                                          type: string
-                                      required:
-                                      - apiVersion
-                                      - kind
-                                      - name
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                     successCondition:
                                       maxLength: 4096
                                       minLength: 1
                                       type: string
                                     target:
-                                      maxLength: 40
-                                      nullable: true
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                     until:
-                                      maxLength: 4096
-                                      minLength: 1
                                       type: string
+                                      x-kubernetes-preserve-unknown-fields: true
                                   type: object
                                 when:
                                   maxLength: 4096
@@ -8203,39 +7794,18 @@ spec:
                                 description: Patch to apply. For the type `JSON`, this is a list of operations, otherwise an object. To remove a field, use the type `JSON`, because `kubectl apply` drops null values unless you add `--server-side`.
                                 x-kubernetes-preserve-unknown-fields: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
+                                description: 'Removed: use objectRef.'
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               subresource:
                                 description: Subresource to patch, such as `status`. Defaults to the object itself.
                                 maxLength: 63
                                 nullable: true
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               type:
                                 default: Merge
                                 description: 'Type of the patch: `Merge` (JSON merge patch, default), `JSON` (JSON patch) or `Strategic` (strategic merge patch, only for built-in kinds).'
@@ -8337,15 +7907,13 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               resultsFile:
-                                description: 'Deprecated: use outputsFile.'
-                                maxLength: 512
-                                nullable: true
+                                description: 'Removed: use outputsFile.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 description: Pod template with `metadata` and `spec`, for all other fields of a pod. Its first container is merged with the step's container and must not replace the step's `image`, `command` or `args`.
                                 type: object
@@ -8391,10 +7959,9 @@ spec:
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             - successCondition
@@ -8470,34 +8037,13 @@ spec:
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
                               resource:
-                                description: 'Deprecated: use objectRef.'
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
+                                description: 'Removed: use objectRef.'
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 description: Whether to wait until all replicas are ready. The step doesn't wait for pods that are terminating. Defaults to `true`.
@@ -8545,11 +8091,9 @@ spec:
                                 nullable: true
                                 type: string
                               failWhen:
-                                description: 'Deprecated: use failureCondition.'
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
+                                description: 'Removed: use failureCondition.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               failureCondition:
                                 description: CEL condition on `object` under which the step fails immediately.
                                 maxLength: 4096
@@ -8585,44 +8129,22 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                description: 'Deprecated: use objectRef.'
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
+                                description: 'Removed: use objectRef.'
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               successCondition:
                                 description: CEL condition on `object` under which the step succeeds, such as `ready(object)`. `object` is null if the object doesn't exist, so `object == null` waits for its deletion.
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                description: 'Deprecated: use cluster.'
-                                maxLength: 40
-                                nullable: true
+                                description: 'Removed: use cluster.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               until:
-                                description: 'Deprecated: use successCondition.'
-                                maxLength: 4096
-                                minLength: 1
+                                description: 'Removed: use successCondition.'
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             type: object
                           when:
                             description: CEL condition under which the step runs. If it is false when the step would start, the step is skipped. It can also read the samples of monitors as `monitors.NAME`.
@@ -8660,10 +8182,9 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               rerun:
-                description: 'Deprecated: use rerunToken.'
-                maxLength: 63
-                nullable: true
+                description: 'Removed: use rerunToken.'
                 type: string
+                x-kubernetes-preserve-unknown-fields: true
               rerunToken:
                 description: Any string of up to 63 characters. Changing it starts a new run attempt with the current spec. If the run is active, it is aborted first.
                 maxLength: 63
@@ -8695,11 +8216,9 @@ spec:
                         nullable: true
                         type: integer
                       maxWaiting:
-                        description: 'Deprecated: use maxPendingRecords.'
-                        maximum: 200.0
-                        minimum: 0.0
-                        nullable: true
+                        description: 'Removed: use maxPendingRecords.'
                         type: integer
+                        x-kubernetes-preserve-unknown-fields: true
                       region:
                         description: Region of an S3 bucket. Requires `secretName`. Defaults to `us-east-1`.
                         maxLength: 63
@@ -8754,10 +8273,9 @@ spec:
                         minimum: 0.0
                         type: integer
                       passed:
-                        description: 'Deprecated: use succeeded.'
-                        maximum: 200.0
-                        minimum: 0.0
+                        description: 'Removed: use succeeded.'
                         type: integer
+                        x-kubernetes-preserve-unknown-fields: true
                       succeeded:
                         default: 50
                         description: Number of records of successful cycles to keep, from 0 to 200. The oldest ones are deleted first. Defaults to 50.
@@ -8766,9 +8284,9 @@ spec:
                         type: integer
                     type: object
                   store:
-                    description: Deprecated.
-                    maxLength: 63
+                    description: Removed.
                     type: string
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
               resumeToken:
                 description: Any string of up to 63 characters. Changing it continues a run that `holdOnFailure` has suspended, as `kubectl soak resume` does.
@@ -8827,9 +8345,8 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - manifest
                       type: object
@@ -8900,32 +8417,11 @@ spec:
                           - name
                           type: object
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         wait:
                           default: true
                           type: boolean
@@ -9017,10 +8513,8 @@ spec:
                           nullable: true
                           type: string
                         expect:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         headers:
                           items:
                             properties:
@@ -9184,9 +8678,8 @@ spec:
                           nullable: true
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         template:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -9207,32 +8700,14 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - spec
                       type: object
                     jobTemplate:
-                      nullable: true
-                      properties:
-                        cluster:
-                          maxLength: 40
-                          nullable: true
-                          type: string
-                        metadata:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        spec:
-                          type: object
-                          x-kubernetes-preserve-unknown-fields: true
-                        target:
-                          maxLength: 40
-                          nullable: true
-                          type: string
-                      required:
-                      - spec
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     list:
                       nullable: true
                       properties:
@@ -9349,9 +8824,8 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             type: object
@@ -9420,32 +8894,11 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 type: boolean
@@ -9514,10 +8967,8 @@ spec:
                                 nullable: true
                                 type: string
                               expect:
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               headers:
                                 items:
                                   properties:
@@ -9681,9 +9132,8 @@ spec:
                                 nullable: true
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -9704,32 +9154,14 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - spec
                             type: object
                           jobTemplate:
-                            nullable: true
-                            properties:
-                              cluster:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                              metadata:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              spec:
-                                type: object
-                                x-kubernetes-preserve-unknown-fields: true
-                              target:
-                                maxLength: 40
-                                nullable: true
-                                type: string
-                            required:
-                            - spec
                             type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           list:
                             nullable: true
                             properties:
@@ -9860,36 +9292,15 @@ spec:
                               patch:
                                 x-kubernetes-preserve-unknown-fields: true
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               subresource:
                                 maxLength: 63
                                 nullable: true
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               type:
                                 default: Merge
                                 enum:
@@ -9975,13 +9386,11 @@ spec:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
                               resultsFile:
-                                maxLength: 512
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               template:
                                 type: object
                                 x-kubernetes-preserve-unknown-fields: true
@@ -10014,9 +9423,8 @@ spec:
                                 minLength: 1
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             required:
                             - manifest
                             - successCondition
@@ -10080,32 +9488,11 @@ spec:
                                 minimum: 0.0
                                 x-kubernetes-int-or-string: true
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               wait:
                                 default: true
                                 type: boolean
@@ -10146,10 +9533,8 @@ spec:
                                 nullable: true
                                 type: string
                               failWhen:
-                                maxLength: 4096
-                                minLength: 1
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               failureCondition:
                                 maxLength: 4096
                                 minLength: 1
@@ -10179,40 +9564,18 @@ spec:
                                 - name
                                 type: object
                               resource:
-                                properties:
-                                  apiVersion:
-                                    maxLength: 317
-                                    minLength: 1
-                                    type: string
-                                  kind:
-                                    maxLength: 63
-                                    minLength: 1
-                                    type: string
-                                  name:
-                                    maxLength: 1024
-                                    minLength: 1
-                                    type: string
-                                  namespace:
-                                    maxLength: 1024
-                                    nullable: true
-                                    type: string
-                                required:
-                                - apiVersion
-                                - kind
-                                - name
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                               successCondition:
                                 maxLength: 4096
                                 minLength: 1
                                 type: string
                               target:
-                                maxLength: 40
-                                nullable: true
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                               until:
-                                maxLength: 4096
-                                minLength: 1
                                 type: string
+                                x-kubernetes-preserve-unknown-fields: true
                             type: object
                           when:
                             maxLength: 4096
@@ -10266,36 +9629,15 @@ spec:
                         patch:
                           x-kubernetes-preserve-unknown-fields: true
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         subresource:
                           maxLength: 63
                           nullable: true
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         type:
                           default: Merge
                           enum:
@@ -10381,13 +9723,11 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         resultsFile:
-                          maxLength: 512
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         template:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
@@ -10425,9 +9765,8 @@ spec:
                           minLength: 1
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - manifest
                       - successCondition
@@ -10491,32 +9830,11 @@ spec:
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         wait:
                           default: true
                           type: boolean
@@ -10557,10 +9875,8 @@ spec:
                           nullable: true
                           type: string
                         failWhen:
-                          maxLength: 4096
-                          minLength: 1
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         failureCondition:
                           maxLength: 4096
                           minLength: 1
@@ -10590,40 +9906,18 @@ spec:
                           - name
                           type: object
                         resource:
-                          properties:
-                            apiVersion:
-                              maxLength: 317
-                              minLength: 1
-                              type: string
-                            kind:
-                              maxLength: 63
-                              minLength: 1
-                              type: string
-                            name:
-                              maxLength: 1024
-                              minLength: 1
-                              type: string
-                            namespace:
-                              maxLength: 1024
-                              nullable: true
-                              type: string
-                          required:
-                          - apiVersion
-                          - kind
-                          - name
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         successCondition:
                           maxLength: 4096
                           minLength: 1
                           type: string
                         target:
-                          maxLength: 40
-                          nullable: true
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                         until:
-                          maxLength: 4096
-                          minLength: 1
                           type: string
+                          x-kubernetes-preserve-unknown-fields: true
                       type: object
                     when:
                       maxLength: 4096
@@ -10644,75 +9938,12 @@ spec:
                 nullable: true
                 type: string
               snapshot:
-                description: 'Deprecated: use snapshots.'
+                description: 'Removed: use snapshots.'
                 items:
-                  properties:
-                    apiVersion:
-                      maxLength: 317
-                      minLength: 1
-                      type: string
-                    cluster:
-                      maxLength: 40
-                      nullable: true
-                      type: string
-                    kind:
-                      maxLength: 63
-                      minLength: 1
-                      type: string
-                    labels:
-                      additionalProperties:
-                        maxLength: 1024
-                        type: string
-                      maxProperties: 32
-                      type: object
-                    name:
-                      maxLength: 1024
-                      nullable: true
-                      type: string
-                    namespace:
-                      maxLength: 1024
-                      nullable: true
-                      type: string
-                    selector:
-                      properties:
-                        matchExpressions:
-                          items:
-                            properties:
-                              key:
-                                maxLength: 1024
-                                type: string
-                              operator:
-                                enum:
-                                - In
-                                - NotIn
-                                - Exists
-                                - DoesNotExist
-                                type: string
-                              values:
-                                items:
-                                  maxLength: 1024
-                                  type: string
-                                maxItems: 32
-                                type: array
-                            required:
-                            - key
-                            - operator
-                            type: object
-                          maxItems: 32
-                          type: array
-                        matchLabels:
-                          additionalProperties:
-                            maxLength: 1024
-                            type: string
-                          maxProperties: 32
-                          type: object
-                      type: object
-                  required:
-                  - apiVersion
-                  - kind
                   type: object
-                maxItems: 16
+                  x-kubernetes-preserve-unknown-fields: true
                 type: array
+                x-kubernetes-preserve-unknown-fields: true
               snapshots:
                 description: Objects whose state is recorded at the start and the end of the run, and after each setup, cycle or cleanup that doesn't succeed.
                 items:
@@ -10734,12 +9965,9 @@ spec:
                       minLength: 1
                       type: string
                     labels:
-                      additionalProperties:
-                        maxLength: 1024
-                        type: string
-                      description: 'Deprecated: use selector.'
-                      maxProperties: 32
+                      description: 'Removed: use selector.'
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     name:
                       description: Name of a single object. If unset, `selector` applies.
                       maxLength: 1024
@@ -10800,13 +10028,9 @@ spec:
                 description: Whether to suspend the run. Running steps finish or reach their timeout, but no new steps start. Loads stop until the run resumes.
                 type: boolean
               suspendedTime:
-                description: 'Deprecated: use suspendedTimePolicy.'
-                enum:
-                - Include
-                - Exclude
-                - Counted
-                - Excluded
+                description: 'Removed: use suspendedTimePolicy.'
                 type: string
+                x-kubernetes-preserve-unknown-fields: true
               suspendedTimePolicy:
                 description: 'Policy for suspended time: it counts towards `duration` and `activeDeadline` (`Include`, the default), or it doesn''t (`Exclude`).'
                 enum:
@@ -10816,37 +10040,12 @@ spec:
                 - Excluded
                 type: string
               targets:
-                description: 'Deprecated: use clusters.'
+                description: 'Removed: use clusters.'
                 items:
-                  properties:
-                    kubeconfigSecretRef:
-                      nullable: true
-                      properties:
-                        key:
-                          default: kubeconfig
-                          maxLength: 253
-                          minLength: 1
-                          type: string
-                        name:
-                          maxLength: 253
-                          minLength: 1
-                          type: string
-                      required:
-                      - name
-                      type: object
-                    name:
-                      maxLength: 40
-                      minLength: 1
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
-                      type: string
-                  required:
-                  - name
                   type: object
-                maxItems: 16
+                  x-kubernetes-preserve-unknown-fields: true
                 type: array
-                x-kubernetes-list-map-keys:
-                - name
-                x-kubernetes-list-type: map
+                x-kubernetes-preserve-unknown-fields: true
               templateRef:
                 description: Template that provides all fields that are not set here. `parameters` then sets the parameters of the template.
                 nullable: true
@@ -11214,14 +10413,14 @@ spec:
             nullable: true
             properties:
               acceptedAt:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               alerts:
                 description: Alerts of monitors.
                 nullable: true
                 properties:
                   failure:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   items:
                     description: Alerts that are firing. At most 8 are listed.
@@ -11259,20 +10458,20 @@ spec:
                       type: object
                     type: array
                   list:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   monitors:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   shown:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   summary:
                     default: ''
                     description: Number of alerts that are firing, and of all that have fired, such as `1 firing, 4 in total`.
                     type: string
                   truncated:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               attempt:
@@ -11309,10 +10508,10 @@ spec:
                   type: object
                 type: array
               cleanedUp:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               cleanupFailure:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               clusters:
                 description: Clusters of the run.
@@ -11390,7 +10589,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               current:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               currentStep:
                 description: Current cycle, phase and step, such as `13 activation/restore`.
@@ -11431,7 +10630,7 @@ spec:
                     minimum: 0.0
                     type: integer
                   passed:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   succeeded:
                     description: Number of successful cycles.
@@ -11449,7 +10648,7 @@ spec:
                 - inconclusive
                 type: object
               ending:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               findings:
                 description: Up to 12 findings and gaps, the most important one first.
@@ -11497,7 +10696,7 @@ spec:
                 nullable: true
                 type: string
               held:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               joinsBaseline:
                 description: Whether the run is inconclusive, but later runs with `baseline.lastRuns` use it, because its changes are within their thresholds.
@@ -11534,14 +10733,14 @@ spec:
                   type: object
                 type: array
               lock:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               message:
                 default: ''
                 description: Current activity, or why the run has ended.
                 type: string
               metrics:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               nextCycleAt:
                 description: Time at which the next cycle starts.
@@ -11716,7 +10915,7 @@ spec:
                 - workloadRef
                 type: object
               position:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               progress:
                 default: ''
@@ -11727,30 +10926,30 @@ spec:
                 description: Machine-readable reason for the phase, in CamelCase.
                 type: string
               recent:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               records:
                 description: Records of cycles.
                 properties:
                   failed:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   passed:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   pendingUpload:
                     description: Number of records that are not in the object store yet.
                     minimum: 0.0
                     type: integer
                   summary:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                   waiting:
-                    description: Deprecated.
+                    description: Removed.
                     x-kubernetes-preserve-unknown-fields: true
                 type: object
               rerun:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               rerunToken:
                 description: Value of `spec.rerunToken` when the run attempt started.
@@ -11795,10 +10994,10 @@ spec:
                   type: object
                 type: array
               setUp:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               specDigest:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               startedAt:
                 description: Time at which the run attempt started.
@@ -11809,16 +11008,16 @@ spec:
                 description: Share of successful cycles with its confidence interval, such as `0.950 (0.764-0.991)`.
                 type: string
               suspendedAt:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               suspendedMillis:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               targets:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               validated:
-                description: Deprecated.
+                description: Removed.
                 x-kubernetes-preserve-unknown-fields: true
               warnings:
                 description: Up to 12 warnings, which don't change the verdict.

@@ -93,11 +93,12 @@ spec:
                       - Duration
                       type: string
                     values:
-                      description: 'Deprecated: use enum.'
+                      description: 'Removed: use enum.'
                       items:
                         type: string
-                      maxItems: 64
+                        x-kubernetes-preserve-unknown-fields: true
                       type: array
+                      x-kubernetes-preserve-unknown-fields: true
                   required:
                   - name
                   type: object
@@ -107,7 +108,7 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               run:
-                description: 'Deprecated: use runSpec.'
+                description: 'Removed: use runSpec.'
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               runSpec:

@@ -228,12 +228,12 @@ async fn report_and_notification_say_since_when_and_what_has_changed() {
         }
     };
     let notification = tokio::time::timeout(std::time::Duration::from_mins(1), notified).await.unwrap();
-    let search = "kubectl soak search soakschedule/nightly --first-bad size=100,150,160";
+    let search = "kubectl soak search soakschedule/nightly --first-bad 'size=100,150,160'";
     for text in [String::from_utf8(report.stderr).unwrap(), notification] {
         let parts = ["has occurred 2 times since", "(run n3)", "parameter size from 100 to 160", search];
         assert!(parts.iter().all(|part| text.contains(part)), "{text}");
     }
-    let words: Vec<&str> = search.split(' ').skip(2).chain(["--dry-run"]).collect();
+    let words: Vec<&str> = search.split(' ').skip(2).map(|word| word.trim_matches('\'')).chain(["--dry-run"]).collect();
     let manifest: Value = serde_yaml_ng::from_str(&nightly.call(&words)).unwrap();
     let run = &manifest["spec"]["runTemplate"]["spec"];
     assert_eq!((&run["criteria"]["baseline"]["run"], &run["notifications"]), (&json!("n2"), &Value::Null));

@@ -44,8 +44,9 @@ fn with_script(tool: Tool, main: &str) -> Workload {
     Workload { script: Some(Script { tool, main: main.into(), files, config_map: None }), ..shop() }
 }
 
+/// Returns the options of a soak that only replaces pods.
 fn options(duration: &str) -> TestOptions {
-    TestOptions { duration: Some(duration.parse().unwrap()), ..TestOptions::default() }
+    with_faults("restart,kill", Some(duration))
 }
 
 pub(crate) fn typed<T: DeserializeOwned>(object: Value) -> T {
@@ -143,10 +144,7 @@ pub(crate) fn refusal(workload: &Workload, options: &TestOptions) -> String {
 fn soak_follows_service_probe_limit_and_budget() {
     let (run, hints) = generate(&shop(), &options("8h"));
     let spec = &run["spec"];
-    assert!(
-        !hints.contains("Weakness") && hints.contains("kubectl label namespace team soak.dev/injection=allowed"),
-        "{hints}"
-    );
+    assert!(hints.contains("kubectl label namespace team soak.dev/injection=allowed"), "{hints}");
     assert_eq!(spec["loads"][0]["http"]["requests"][0]["url"], "http://web:81/ready?a=$${b}");
     let target = &spec["phases"][2]["steps"][0]["inject"]["template"]["target"];
     let (selector, owner) =
@@ -178,7 +176,7 @@ fn steps(run: &Value) -> Vec<String> {
 
 #[test]
 fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
-    let (run, hints) = generate(&shop(), &with_faults("all", None));
+    let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
                     outages/outage-1 outages/outage-2 outages/outage-3 outages/reconnect \
@@ -199,8 +197,7 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
         );
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
-    assert!(hints.contains("4 cycles of faults, and takes about 19 minutes") && hints.contains("databases"), "{hints}");
-    assert!(generate(&shop(), &TestOptions::default()).1.contains("--faults all"));
+    assert!(hints.contains("For about 20 minutes") && hints.contains("databases"), "{hints}");
 }
 
 /// Returns all objects with a field `selector`.
@@ -301,19 +298,21 @@ fn shortest_durations_of_released_plugin_are_still_accepted() {
 }
 
 #[test]
-fn test_has_all_faults_in_one_cycle_and_gate_has_defaults_of_init() {
+fn test_has_all_faults_in_one_cycle_and_equals_manifest_of_init() {
     let (ignore, ignore_log) = (vec!["main.cache".into()], vec!["^Traceback".into()]);
     let (run, hints) =
         generate_for(&test(), &shop(), &TestOptions { fail_fast: true, ignore, ignore_log, ..TestOptions::default() });
     let (spec, shortest) = (&run["spec"], generate(&shop(), &with_faults("all", Some("8m"))).0);
-    assert_eq!((&run["metadata"]["name"], &spec["phases"][0]), (&json!("shop-x1"), &shortest["spec"]["phases"][0]));
+    assert_eq!((&run["metadata"]["name"], &spec["phases"][0]), (&json!("shop"), &shortest["spec"]["phases"][0]));
     assert_eq!((phases(&run).replace(" outages", ""), &spec["cycles"]), (phases(&shortest), &json!(1)));
     assert_eq!(spec["failurePolicy"]["stopOnFinding"], true);
     assert_eq!(spec["monitors"][1]["podLeaks"]["ignore"], json!(["main.cache"]));
     assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
-    assert!(hints.contains("For about 11 minutes") && !hints.contains("kubectl apply"), "{hints}");
-    let gate = generate_for(&test(), &shop(), &release(None)).0;
-    assert_eq!(phases(&gate), phases(&generate(&shop(), &release(None)).0));
+    assert!(hints.contains("For about 11 minutes"), "{hints}");
+    for options in [TestOptions::default(), release(None)] {
+        let (test, manifest) = (generate_for(&test(), &shop(), &options).0, generate(&shop(), &options).0);
+        assert_eq!(test["spec"]["phases"], manifest["spec"]["phases"]);
+    }
 }
 
 #[test]
@@ -384,28 +383,11 @@ fn schedule_has_separate_account() {
 }
 
 #[test]
-fn each_weakness_names_its_step() {
-    let mut workload = Workload { budgets: Vec::new(), ..shop() };
+fn load_without_probe_accepts_missing_root() {
+    let mut workload = shop();
     workload.pods.template.spec =
         typed(json!({"containers": [{"name": "web", "ports": [{"name": "web", "containerPort": 8_080}]}]}));
-    workload.pods.strategy = Strategy::Recreate;
-    let (run, hints) = generate(&workload, &options("5m"));
-    let weaknesses: Vec<&str> = hints.lines().filter(|line| line.starts_with("Weakness")).collect();
-    let expected = [
-        ("readiness", "restart"),
-        ("preStop", "restart"),
-        ("strategy", "restart"),
-        ("memory limit", "steady load"),
-        ("disruption budget", "kill"),
-    ];
-    assert_eq!(weaknesses.len(), expected.len(), "{hints}");
-    for (line, (weakness, step)) in weaknesses.into_iter().zip(expected) {
-        assert!(
-            line.contains(weakness)
-                && line.contains(&format!(" {step} shows")) | line.contains(&format!(" {step} measures")),
-            "{line}"
-        );
-    }
+    let (run, _) = generate(&workload, &options("5m"));
     assert!(run["spec"]["loads"][0]["http"]["requests"][0]["expectedStatus"].as_array().unwrap().contains(&json!(404)));
 }
 

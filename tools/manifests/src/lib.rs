@@ -270,7 +270,9 @@ mod tests {
     fn policy_has_each_rule_that_crd_lacks() {
         let count = |value: &Value, text: &str| value.to_string().matches(text).count();
         assert_eq!(count(&crate::crds()[0], RULES), 0);
-        assert_eq!(count(&admission()[0], ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
+        let mut policy = admission()[0].clone();
+        policy["spec"]["variables"].as_array_mut().unwrap().retain(|it| !it["name"].to_string().contains("oldNames"));
+        assert_eq!(count(&policy, ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use soak_plan::monitor::{MonitorPlan, RulePlan};
 const AFTERMATH: i64 = 10_000;
 /// Milliseconds for which an alert can outlast its cause. `podHealth` reports an OOM kill for a minute.
 const ALERT_DELAY: i64 = 70_000;
-/// Longest wait of the kubelet before a restart, in milliseconds. Below it, the wait is about as long as the crash loop so far.
+/// Maximum wait of the kubelet before a restart, in milliseconds. Below it, the wait is about as long as the crash loop so far.
 const MAX_BACKOFF: i64 = 300_000;
 
 /// Returns the policy of an alert whose condition has been true between two times.

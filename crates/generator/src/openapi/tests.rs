@@ -220,7 +220,7 @@ fn large_api_is_covered_evenly_and_administration_comes_last() {
         let (http, hints) = load(&with_paths(paths), &TestOptions::default());
         let count = |group: &str| urls(&http).iter().filter(|url| url.contains(group)).count();
         assert_eq!(["admin", "orders", "recipes", "users"].map(count), [1, 15, 1, 15]);
-        assert!(hints.contains("leaves out 89 of the operations"), "{hints}");
+        assert!(hints.contains("and 86 more, because a load has at most 32 requests"), "{hints}");
     }
 }
 

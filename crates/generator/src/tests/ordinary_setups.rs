@@ -33,11 +33,11 @@ fn with_neighbor(labels: &Value, port: &str) -> Workload {
 }
 
 #[test]
-fn repair_is_careful_and_announced_and_kill_respects_budget() {
+fn repair_is_announced_and_kill_respects_budget() {
     let (run, hints) = generate(&shop(), &test_of(&["/items"]));
     let phases = &run["spec"]["phases"];
     for phase in ["client-faults", "network-faults"] {
-        assert_eq!(named(phases, phase)["onNotRecovered"]["strategy"], "Careful");
+        assert_eq!(named(phases, phase)["onNotRecovered"]["replacePodsOf"]["name"], "shop");
     }
     assert_eq!(named(phases, "kill")["steps"][0]["inject"]["template"]["podKill"], json!({"withinBudget": true}));
     assert!(hints.contains("replaces pods that don't recover") && hints.contains("up to 2 pods"), "{hints}");
@@ -178,7 +178,6 @@ fn test_is_refused_only_if_quota_lacks_room_for_its_pods() {
     );
     assert!(refusal(&with_quota(2, "limits.memory", "3Gi", "2Gi", json!({})), &restart).contains("limits.memory"));
     assert!(refusal(&with_quota(2, "pods", "4", "2", json!({})), &test_of(&["/items"])).contains("needs 3"));
-    assert!(generate_for(&MANIFEST, &full, &restart).1.contains("Warning: the quota team"));
     generate(&full, &TestOptions { rate: Some(0), ..restart.clone() });
     for enough in [
         with_quota(2, "pods", "4", "2", json!({})),

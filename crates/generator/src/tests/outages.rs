@@ -55,14 +55,11 @@ fn outages_take_no_time_from_search_for_leaks() {
 }
 
 #[test]
-fn list_without_outage_gets_nothing_new() {
+fn list_without_outage_still_looks_for_requests_that_hang() {
     for faults in ["all,-outage", "stall,reset,dead-connections"] {
         let soak = plan(&shop(), faults, None);
-        assert!(
-            soak.plan.left_out.is_empty()
-                && !soak.manifest.contains("examine")
-                && !soak.manifest.contains("countTraffic")
-        );
+        assert!(soak.plan.left_out.is_empty());
+        assert!(soak.manifest.contains("examine: true") && soak.manifest.contains("countTraffic: true"));
     }
 }
 

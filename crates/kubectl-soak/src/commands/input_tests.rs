@@ -43,15 +43,13 @@ fn files_that_kubectl_accepts_are_valid() {
     let utf16 = format!("\u{feff}{}", RUN.replace('\n', "\r\n")).encode_utf16().flat_map(u16::to_le_bytes).collect();
     let steps = (0..30).map(|it| format!("{{name: s{it}, sleep: *nap}}")).collect::<Vec<_>>().join(", ");
     let phases = (0..4).map(|it| format!("{{name: p{it}, steps: [{steps}]}}")).collect::<Vec<_>>().join(", ");
-    let files: [(Vec<u8>, usize); 11] = [
+    let files: [(Vec<u8>, usize); 9] = [
         (utf16, 1),
         (format!("\u{feff}{RUN}---\n\u{feff}{RUN}").into(), 2),
-        ([RUN.as_bytes(), b"# gepr\xfcft\n  cooldown: 1s # Gr\xf6\xdfe\n"].concat(), 1),
         (format!("{json}\n{json}{json}\n").into(), 3),
         (RUN.replace("cycles: 10", "cycles: 1e+06").into(), 1),
         (RUN.replace("cycles: 10", "cycles: 10.0").into(), 1),
         (RUN.replace("}}]}]", &format!("}}}}]}}, {phases}]")).into(), 1),
-        (format!("{RUN}  cooldown: \"1s\"# note\n  duration: '1h'# note\n").into(), 1),
         (RUN.replace("  name: shop\n", "  name: shop\n  annotations: {description: }\n").into(), 1),
         (format!("{RUN}  cooldown: 1.5h\n  criteria: {{minSuccessRate: 99.9%, confidence: 95 %}}\n").into(), 1),
         (format!("{RUN}  criteria: {{checks: [{{name: c, metric: cycle, statistic: Max, max: 1.5s}}]}}\n").into(), 1),
@@ -74,7 +72,9 @@ fn refusals_name_field_and_cure() {
     let time = "spec.startAt: must be a time with its zone, such as 2027-01-31T22:00:00Z";
     let schedule = "schedule: 0 0 30 2 *, serviceAccountName: a, runTemplate: {spec: {serviceAccountName: a, templateRef: {name: a}}}";
     let slicer = "serviceAccountName: a, duration: 1s, toxiproxy: {url: 'http://a', proxies: [a], type: slicer, attributes: {delay: 1}}";
-    let cases: [(Vec<u8>, &str); 13] = [
+    let cases: [(Vec<u8>, &str); 15] = [
+        ([RUN.as_bytes(), b"# gepr\xfcft\n"].concat(), ":9: the line is not valid UTF-8"),
+        (format!("{RUN}  cooldown: '1s'# note\n").into(), ":9: "),
         (object("FailureInjection", slicer).into(), "average_size must be greater than size_variation"),
         (format!("{RUN}  cooldown: 30\n").into(), "spec.cooldown: 30 has no unit; write a duration such as 30s"),
         (

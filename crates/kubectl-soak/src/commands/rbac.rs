@@ -113,7 +113,7 @@ pub(super) async fn temporary_account(cluster: &Cluster, name: &str) -> Result<V
     let permissions = |it: &Requirement| kinds.permissions(it, namespace);
     let optional: BTreeSet<_> = requirements.known.iter().filter(|it| is_optional(it)).flat_map(permissions).collect();
     let missing = missing_permissions(&cluster.client(), &Vec::from_iter(optional)).await.unwrap_or_default();
-    // Nobody has seen these roles, so they never reach beyond the namespace, as `nodes/proxy` would.
+    // No user has seen these roles, so they never reach beyond the namespace, as `nodes/proxy` would.
     let is_granted = |permission: &Permission| !missing.contains(permission) && permission.namespace.is_some();
     requirements.known.retain(|it| !is_optional(it) || permissions(it).iter().all(is_granted));
     let account = Account { namespace: namespace.into(), name: name.into(), role: name.into(), requirements };

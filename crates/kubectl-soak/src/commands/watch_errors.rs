@@ -12,7 +12,7 @@ const LOGIN_TIME: Duration = Duration::from_mins(2);
 
 /// Errors of one watch.
 pub(super) struct WatchErrors {
-    /// What the command watches, such as `the run nightly`.
+    /// Object that the command watches, such as `the run nightly`.
     subject: String,
     /// Command with which the user continues.
     command: String,

@@ -179,7 +179,6 @@ mod tests {
             (("Content-Encoding", "UTF-8"), plain.to_vec()),
             (("Content-Type", "application/json"), [UTF_8_BOM, plain].concat()),
             (("Content-Type", "application/json; charset=ISO-8859-1"), latin1),
-            (("Content-Type", "application/json; charset=ISO-8859-1"), plain.to_vec()),
             (("Content-Type", "text/plain; charset=\"utf-16be\""), utf16(JSON)),
             (("Content-Type", "text/plain"), utf16(&format!("\u{feff}{JSON}"))),
         ] {

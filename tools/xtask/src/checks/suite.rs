@@ -57,7 +57,7 @@ const LONG_TESTS: [&str; 8] = [
 const MEASURING_TESTS: [&str; 2] = ["leaks::", "loads::"];
 /// Most tests on a cluster wait, so there can be more than cores.
 const CLUSTER_SLOTS: Slots = Slots { all: 8, measuring: 2 };
-/// Longest programs of unit tests. Each ends with a few tests that use one core.
+/// Programs of unit tests that take the most time. Each ends with a few tests that use one core.
 const LONG_PROGRAMS: [&str; 3] = ["soak-replay", "soak_engine", "soak_operator"];
 const UNIT_SLOTS: Slots = Slots { all: 2, measuring: 0 };
 /// Start of the name of a slow test of a rare case. Without a group, only `--all` includes such tests.

@@ -303,7 +303,7 @@ mod tests {
         let found = find(&nights("..baaa", &["1", "2", "3", "3", "it's $4", "5"])).unwrap();
         assert!(found.describe().ends_with("changed since the last success: parameter version from 2 to 5"));
         let expected =
-            r"kubectl soak search soakschedule/nightly --first-bad 'version=2,3,it'\''s $4,5' --namespace shop";
+            r#"kubectl soak search soakschedule/nightly --first-bad "version=2,3,it's "'$4,5' --namespace shop"#;
         assert_eq!(found.search.as_deref(), Some(expected));
         for versions in [&["1", "1"][..], &["1", "2,3"], &["1"]] {
             assert_eq!(find(&nights(".a", versions)).unwrap().search, None, "{versions:?}");

@@ -29,7 +29,11 @@ fn finish(mut world: World, symptom: &str, seconds: Range<i64>) -> RunPhase {
         let result = evaluate(&world.plan().monitors[0], &Scope::new(), subjects);
         world.monitors.values_mut().for_each(|monitor| monitor.read_at = Some(at(second)));
         world.observe_monitor(second, 0, result);
+        if [99, 100, 101, 111].contains(&second) {
+            println!("DBG {:?} {kill:?} {:?}", world.status().live_steps(), world.step("kill"));
+        }
     }
+    println!("{}", world.status().message);
     world.status().phase
 }
 

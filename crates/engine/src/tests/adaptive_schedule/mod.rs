@@ -182,7 +182,7 @@ fn measure_false_alarms(hard: Trait, max_percent: usize) {
     });
     let failed = verdicts.iter().filter(|(phase, _)| *phase == RunPhase::Failed).count();
     println!("{hard:?}: {failed} of {runs} healthy tests failed, and {} were inconclusive", verdicts.len() - failed);
-    assert!(verdicts.len() <= (max_percent * runs).div_ceil(100), "{verdicts:#?}");
+    assert!(100 * verdicts.len() <= max_percent * runs, "{verdicts:#?}");
 }
 
 /// Prints how many residues of a size are found with their fault, and asserts a share.
@@ -194,7 +194,7 @@ fn measure_detections(floors: u8, min_percent: usize) {
         status.findings.iter().any(|it| it.kind == FindingKind::Residue && it.id.starts_with(&id)).then_some(())
     });
     println!("{} of {runs} residues of {floors} floors were found", found.len());
-    assert!(found.len() >= min_percent * runs / 100);
+    assert!(100 * found.len() >= min_percent * runs);
 }
 
 #[test]

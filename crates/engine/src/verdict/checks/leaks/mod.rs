@@ -235,7 +235,7 @@ fn conclude(measured: &Measured<'_>, loads: &[LoadStatus], run: &RunTime) -> Che
     if measured.fields.residues.is_some() {
         leak.judged_faults = measured.residues.judged.iter().cloned().collect();
     }
-    // Such a monitor has others beside it, which name the same pods.
+    // Other monitors of the run name the same pods.
     let message = match &measured.fields.container {
         Some(container) if measured.fields.only_memory => format!("container {container}: {message}"),
         _ => message,

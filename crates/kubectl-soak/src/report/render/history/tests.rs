@@ -49,7 +49,7 @@ step shop/pay   2      night-4    night-9
 
 night-30: Check latency failed: too slow; this failure has occurred 13 times since 1970-01-18 (run night-18); \
 changed since the last success: parameter latency from 1 to 2.
-To find the first bad value: kubectl soak search soakschedule/nightly --first-bad latency=1,2 --namespace shop
+To find the first bad value: kubectl soak search soakschedule/nightly --first-bad 'latency=1,2' --namespace shop
 ";
     assert!(text.ends_with(expected), "{text}");
 }
