@@ -24,16 +24,18 @@ fn finish(mut world: World, symptom: &str, seconds: Range<i64>) -> RunPhase {
             pod[symptom] = if symptom == "matches" { json!(1) } else { json!(true) };
         }
         world.now = at(second);
-        world.report_fault(kill.clone(), at(100)..at(110), json!({}));
+        // The simulated cluster finishes each step at its start, so the fault is reported before each reconcile.
+        loop {
+            world.report_fault(kill.clone(), at(100)..at(110), json!({}));
+            if !world.reconcile() {
+                break;
+            }
+        }
         let subjects = vec![Subject { name: "shop-0".into(), sample: Some(0.0), value: pod }];
         let result = evaluate(&world.plan().monitors[0], &Scope::new(), subjects);
         world.monitors.values_mut().for_each(|monitor| monitor.read_at = Some(at(second)));
         world.observe_monitor(second, 0, result);
-        if [99, 100, 101, 111].contains(&second) {
-            println!("DBG {:?} {kill:?} {:?}", world.status().live_steps(), world.step("kill"));
-        }
     }
-    println!("{}", world.status().message);
     world.status().phase
 }
 
