@@ -212,11 +212,11 @@ impl<'a> Design<'a> {
                 add(
                     format!("{part} of the {noun} {}", others.join(", ")),
                     format!("only {} is inspected in full", main.name),
-                    "to test another one, select it with --container",
+                    "select that container with --container",
                 );
             }
         }
-        if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.workload.can_read_usage) {
+        if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.has_growth_check()) {
             parts.push(faults::without_inspector("leaks", obstacle));
         }
         parts
@@ -224,7 +224,7 @@ impl<'a> Design<'a> {
 
     /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so the verdict doesn't name it.
     pub(crate) fn left_out(&self) -> Vec<LeftOut> {
-        let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.workload.can_read_usage);
+        let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.has_growth_check());
         let detail = obstacle.map(|it| faults::without_inspector("leaks of the heap, sockets and threads", it));
         self.gaps().into_iter().chain(detail).collect()
     }

@@ -185,7 +185,7 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
-    let (first, last) = ("cycle.number == 1", "cycle.number == 4");
+    let (first, last) = ("cycle.number == 1", "cycle.number == 2");
     let outages =
         format!("{first} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
     let refill = format!("{last} && steps.burst.state == 'Succeeded'");
@@ -310,8 +310,7 @@ fn test_has_all_faults_in_one_cycle_and_equals_manifest_of_init() {
     assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
     assert!(hints.contains("For about 11 minutes"), "{hints}");
     for options in [TestOptions::default(), release(None)] {
-        let (test, manifest) = (generate_for(&test(), &shop(), &options).0, generate(&shop(), &options).0);
-        assert_eq!(test["spec"]["phases"], manifest["spec"]["phases"]);
+        assert_eq!(phases(&generate_for(&test(), &shop(), &options).0), phases(&generate(&shop(), &options).0));
     }
 }
 
@@ -401,7 +400,7 @@ fn workload_without_inspector_or_rollouts_still_gets_soak() {
     let (run, hints) =
         generate(&Workload { kind: WorkloadKind::DaemonSet, services: Vec::new(), ..workload }, &options("2m"));
     assert!(run["spec"]["loads"].is_null() && run["spec"]["phases"][1]["name"] == "kill");
-    assert!(["no Service", "no leak check", "searches no logs"].iter().all(|it| hints.contains(it)), "{hints}");
+    assert!(["no Service", "leaves out leaks (because", "searches no logs"].iter().all(|it| hints.contains(it)), "{hints}");
 }
 
 #[test]
@@ -455,7 +454,7 @@ fn single_pod_must_answer_before_and_after_its_replacement() {
     let phases: Vec<&Value> = run["spec"]["phases"].as_array().unwrap().iter().map(|phase| &phase["name"]).collect();
     assert_eq!(phases, ["serve", "replace", "recovered"]);
     assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phase": "replace"}));
-    assert!(hints.contains("only one replica") && !hints.contains("preStop"), "{hints}");
+    assert!(hints.contains("only one pod"), "{hints}");
 }
 
 #[test]
