@@ -79,7 +79,8 @@ impl ImageSpec {
         {
             self = self.file(Path::new(library), library.trim_start_matches('/'), 0o755);
         }
-        Ok(self)
+        // Without its cache, the loader finds no library outside of its default directories, such as those of another compiler.
+        Ok(self.file(Path::new("/etc/ld.so.cache"), "etc/ld.so.cache", 0o644))
     }
 
     /// Adds the libraries that come with a program in `bin` to `lib`.
