@@ -158,19 +158,22 @@ async fn check_manifests(cluster: &ControlPlane, release: &Release) {
     let output = cluster.plugin(&["validate", release.path("manifests").to_str().unwrap()]);
     assert!(!output.status.success() && format!("{output:?}").contains("was renamed; use"), "{output:?}");
 
-    let in_phase = |step: Value| json!({"phases": [{"name": "p", "steps": [step]}]});
+    let in_phase = |step: Value| json!({"cycles": 1, "phases": [{"name": "p", "steps": [step]}]});
     let object = json!({"apiVersion": "v1", "kind": "Pod", "name": "a"});
     let wait = json!({"name": "s", "wait": {"objectRef": object, "until": "true"}});
     let fault = json!({"target": {"labelSelector": "a=b"}, "podKill": {}});
     let signal = json!({"target": {"name": "a"}, "process": {"signal": "Kill"}});
+    let choice = json!({"alternatives": [{"target": "${params.a}", "network": {"means": "Node"}}]});
+    let choice = json!({"name": "s", "inject": {"template": choice}});
     let short = json!({"templateRef": {"name": "nap"}, "exclusive": {"key": "a"}});
     for (kind, mut spec, problem) in [
-        ("SoakRun", short, "spec.exclusive: was renamed; use mutex"),
-        ("SoakRun", in_phase(wait.clone()), "spec.phases[].steps[].wait.until: was renamed; use successCondition"),
-        ("SoakRun", in_phase(json!({"name": "g", "parallel": [wait]})), "parallel[].wait.until"),
-        ("SoakRun", in_phase(json!({"name": "s", "inject": {"template": fault}})), "template.target.labelSelector"),
-        ("FailureInjection", fault, "spec.target.labelSelector: was renamed; use selector"),
-        ("FailureInjection", signal, "spec.process.signal: Kill was renamed; use SIGKILL"),
+        ("SoakRun", short, "exclusive: was renamed; use mutex"),
+        ("SoakRun", in_phase(wait.clone()), "wait.until: was renamed; use successCondition"),
+        ("SoakRun", in_phase(json!({"name": "g", "parallel": [wait]})), "wait.until: was renamed"),
+        ("SoakRun", in_phase(json!({"name": "s", "inject": {"template": fault}})), "target.labelSelector"),
+        ("SoakRun", in_phase(json!({"name": "g", "parallel": [choice]})), "network.means: was renamed; use mode"),
+        ("FailureInjection", fault, "target.labelSelector: was renamed; use selector"),
+        ("FailureInjection", signal, "process.signal: Kill was renamed; use SIGKILL"),
     ] {
         spec["serviceAccountName"] = "soak".into();
         let mut object = json!({"metadata": {"name": "new"}, "apiVersion": API, "kind": kind, "spec": spec});

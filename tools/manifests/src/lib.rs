@@ -79,7 +79,7 @@ pub fn admission() -> [Value; 2] {
         *expression = format!("variables.problems{number}");
     }
     variables.push(json!({"name": "problems", "expression": problems.join(" + ")}));
-    let old_names = add_old_names(&mut variables);
+    let old_names = old_names::add(&mut variables);
     let policy = json!({
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingAdmissionPolicy",
@@ -129,21 +129,6 @@ pub fn admission() -> [Value; 2] {
         "spec": {"policyName": name, "validationActions": ["Deny"]},
     });
     [policy, binding]
-}
-
-/// Adds the variables that find old names, and returns the one with all of them.
-fn add_old_names(variables: &mut Vec<Value>) -> String {
-    let mut parts = Vec::new();
-    for kind in [SoakRun::kind(&()), FailureInjection::kind(&())] {
-        let expressions = table::spec(&kind).map_or_default(|shape| old_names::find(shape, &old_names::Place::spec()));
-        for expression in expressions {
-            let name = format!("oldNames{}", parts.len());
-            variables.push(json!({"name": name, "expression": format!("object.kind == '{kind}' ? {expression} : ''")}));
-            parts.push(format!("variables.{name}"));
-        }
-    }
-    variables.push(json!({"name": "oldNames", "expression": parts.join(" + ")}));
-    "variables.oldNames".into()
 }
 
 /// Returns the expression for the message about a list of problems.
@@ -270,9 +255,16 @@ mod tests {
     fn policy_has_each_rule_that_crd_lacks() {
         let count = |value: &Value, text: &str| value.to_string().matches(text).count();
         assert_eq!(count(&crate::crds()[0], RULES), 0);
-        let mut policy = admission()[0].clone();
-        policy["spec"]["variables"].as_array_mut().unwrap().retain(|it| !it["name"].to_string().contains("oldNames"));
-        assert_eq!(count(&policy, ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
+        assert_eq!(count(&admission()[0], ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
+    }
+
+    /// The API server compiles an expression in a time that grows with the square of its length, and admits no run meanwhile.
+    #[test]
+    fn expressions_of_policy_are_short() {
+        for variable in admission()[0]["spec"]["variables"].as_array().unwrap() {
+            let length = variable["expression"].as_str().unwrap().len();
+            assert!(length < 13_000, "{}: {length} bytes", variable["name"]);
+        }
     }
 
     #[test]

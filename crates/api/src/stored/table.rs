@@ -29,8 +29,8 @@ pub fn status(kind: &str) -> Option<&'static Shape> {
     }
 }
 
-/// Shapes that users write.
-pub(super) static WRITTEN: [&Shape; 5] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE];
+/// Shapes that users write. Those of runs and injections come before the shapes that they contain.
+pub static WRITTEN: [&Shape; 5] = [&RUN, &STEP, &INJECTION, &FAULT, &TEMPLATE];
 
 const POLICIES: Names = &[("record", "Record"), ("failCycle", "FailCycle"), ("failRun", "FailRun"), ("abort", "Abort")];
 const PATCH_TYPES: Names = &[("Json", "JSON")];
