@@ -22,6 +22,7 @@ use crate::{
 };
 use soak_api::{
     ObjectStore, SoakSchedule,
+    findings::FindingKind,
     names::label,
     records::{HistoryEntry, RunRef},
 };
@@ -48,12 +49,15 @@ pub(super) async fn read(cluster: &Cluster, schedule: &str) -> Result<Option<His
 /// Prints the history, or writes its site.
 pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result<(), CliError> {
     let schedule = &options.schedule;
-    let entries = match source {
+    let mut entries = match source {
         Source::Cluster(cluster) => {
             read(cluster, schedule).await?.ok_or_else(|| cluster.not_found(PLURAL, schedule))?.entries
         }
         Source::Archive(archive) => archive.schedule(schedule).await?.iter().map(HistoryEntry::from).collect(),
     };
+    if options.output.is_some() && !options.logs {
+        entries.iter_mut().for_each(remove_quoted_lines);
+    }
     let nights = Nights { schedule, entries: &entries };
     match &options.output {
         None if options.json => print_data(&nights.to_json(), DataFormat::Json),
@@ -65,6 +69,18 @@ pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result
             let path = directory.join(".nojekyll");
             fs::write(&path, "").map_err(|source| CliError::Write { path, source })
         }
+    }
+}
+
+/// Replaces the messages that quote a line of a log.
+fn remove_quoted_lines(entry: &mut HistoryEntry) {
+    const MESSAGE: &str = "a pod logged a line that matches a pattern";
+    // The verdict starts with the message of the first finding.
+    if entry.findings.first().is_some_and(|first| first.kind == FindingKind::LogMatch) {
+        entry.verdict.message = MESSAGE.into();
+    }
+    for finding in entry.findings.iter_mut().filter(|it| it.kind == FindingKind::LogMatch) {
+        finding.message = MESSAGE.into();
     }
 }
 
