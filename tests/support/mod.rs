@@ -20,6 +20,7 @@ use kube::{
     Api, Client, Config, Resource, ResourceExt,
     api::{DeleteParams, ListParams, Patch, PatchParams, PostParams},
     config::{KubeConfigOptions, Kubeconfig},
+    core::{ApiResource, GroupVersionKind},
     runtime::watcher::watch_object,
 };
 use serde::de::DeserializeOwned;
@@ -146,7 +147,7 @@ impl Namespace {
     /// Applies an object. Objects other than namespaces are applied in this namespace.
     pub async fn apply(&self, object: Value) -> Value {
         let kind = object["kind"].as_str().unwrap();
-        let plural = format!("{}s", kind.to_lowercase());
+        let plural = ApiResource::from_gvk(&GroupVersionKind::gvk("", "", kind)).plural;
         let version = object["apiVersion"].as_str().unwrap();
         let root = if version.contains('/') { format!("/apis/{version}") } else { format!("/api/{version}") };
         let parent = if kind == "Namespace" || kind.starts_with("ClusterRole") || kind.ends_with("WebhookConfiguration")

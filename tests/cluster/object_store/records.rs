@@ -1,6 +1,9 @@
 //! Records in an object store: complete despite faults of the store, and readable with the plugin.
 
-use kube::api::{Patch, PatchParams};
+use kube::{
+    api::{DeleteParams, Patch, PatchParams},
+    runtime::wait::delete::delete_and_finalize,
+};
 use serde_json::json;
 
 use crate::{
@@ -143,7 +146,7 @@ async fn run_waits_for_valid_store_credentials() {
 }
 
 #[tokio::test]
-async fn finished_runs_beyond_retention_are_deleted() {
+async fn retention_deletes_only_older_runs_with_same_name() {
     let namespace = Namespace::create("store").await;
     let bucket = Bucket::start("retention").await;
     bucket.create_secret(&namespace, SECRET).await;
@@ -151,13 +154,18 @@ async fn finished_runs_beyond_retention_are_deleted() {
     let mut spec = spec(&bucket, 1);
     spec["results"]["objectStore"]["retention"] = json!({"maxRuns": 1});
     let mut runs = Vec::new();
-    for name in ["first", "second"] {
+    for name in ["other", "nightly", "nightly"] {
         namespace.create_run(name, spec.clone()).await;
-        runs.push(namespace.wait_until_finished(name).await);
+        let run = namespace.wait_until_finished(name).await;
+        check(&namespace, &bucket, &run, 1).await;
+        delete_and_finalize(namespace.runs(), name, &DeleteParams::default()).await.unwrap();
+        runs.push(run);
     }
-    assert_eq!(bucket.read_json(&runs[0], "index.json"), None, "the older run is deleted");
-    assert!(bucket.cycle_records(&runs[0]).is_empty());
-    check(&namespace, &bucket, &runs[1], 1).await;
+    assert_eq!(bucket.read_json(&runs[1], "index.json"), None, "the older run is deleted");
+    assert!(bucket.cycle_records(&runs[1]).is_empty());
+    for kept in [&runs[0], &runs[2]] {
+        assert!(bucket.read_json(kept, "index.json").is_some() && bucket.cycle_records(kept).len() == 1);
+    }
     namespace.delete().await;
 }
 
