@@ -20,7 +20,7 @@ async fn serve(namespace: &Namespace) -> [String; 2] {
 /// Returns the phase and the message of a run that sends a request.
 async fn request(namespace: &Namespace, name: &str, address: &str) -> (RunPhase, String) {
     let http = json!({"url": format!("http://{address}/"), "successCondition": "response.status == 404"});
-    let step = json!({"name": "request", "http": http, "retry": {"limit": 20, "backoff": "200ms"}});
+    let step = json!({"name": "request", "http": http, "retry": {"limit": 5, "backoff": "200ms"}});
     namespace.create_run(name, json!({"cycles": 1, "phases": [{"name": "p", "steps": [step]}]})).await;
     let run = namespace.wait_until_finished(name).await;
     (phase(&run), run.status.unwrap().message.clone())

@@ -194,8 +194,9 @@ fn apply_manifest(cluster: &ControlPlane, release: &Release, name: &str) {
     let stored = parse_json(&cluster.kubectl(&["get", "roles", "--output=json"]));
     let stored: Vec<Value> = stored["items"].as_array().unwrap().iter().filter_map(rules).collect();
     for rules in needed.iter_mut().filter(|rules| !stored.contains(rules)) {
-        // Without this optional permission, a repair deletes the pods one at a time.
-        rules.as_array_mut().unwrap().retain(|rule| rule["resources"] != json!(["pods/eviction"]));
+        // These permissions of 0.6.0 are optional, and the changelog has their upgrade steps.
+        let is_new = |rule: &Value| ["pods/eviction", "replicasets"].iter().any(|it| rule["resources"] == json!([it]));
+        rules.as_array_mut().unwrap().retain(|rule| !is_new(rule));
     }
     assert!(needed.len() == stored.len() && needed.iter().all(|it| stored.contains(it)), "{needed:#?}\n{stored:#?}");
 }
