@@ -400,7 +400,10 @@ fn workload_without_inspector_or_rollouts_still_gets_soak() {
     let (run, hints) =
         generate(&Workload { kind: WorkloadKind::DaemonSet, services: Vec::new(), ..workload }, &options("2m"));
     assert!(run["spec"]["loads"].is_null() && run["spec"]["phases"][1]["name"] == "kill");
-    assert!(["no Service", "leaves out leaks (because", "searches no logs"].iter().all(|it| hints.contains(it)), "{hints}");
+    assert!(
+        ["no Service", "leaves out leaks (because", "searches no logs"].iter().all(|it| hints.contains(it)),
+        "{hints}"
+    );
 }
 
 #[test]
