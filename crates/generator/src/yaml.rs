@@ -44,6 +44,7 @@ impl Object<'_> {
         let mut fields: Vec<_> = fields.into_iter().filter(|(name, value)| defaults.get(name) != Some(value)).collect();
         fields.sort_by_key(|(name, _)| ORDER.iter().position(|it| name == it).unwrap_or(ORDER.len()));
         let spec = Part { value: &Value::Mapping(Mapping::from_iter(fields)), path: String::new(), comments };
+        let spec = spec.commented();
         let Self { name, namespace, schedule } = *self;
         let (api_version, metadata) = (format!("{GROUP}/{VERSION}"), FlowMap(Metadata { name, namespace }));
         match schedule {
@@ -80,14 +81,16 @@ struct Schedule<'a> {
     cron: &'a str,
     time_zone: &'a str,
     service_account_name: &'a str,
-    run_template: BTreeMap<&'a str, Part<'a>>,
+    run_template: BTreeMap<&'a str, Commented<Part<'a>>>,
 }
 
 fn to_text(value: &impl Serialize) -> String {
     let options = serde_saphyr::ser_options! {
         comment_position: CommentPosition::Above, compact_list_indent: false, prefer_block_scalars: false
     };
-    serde_saphyr::to_string_with_options(value, options).expect("specs have only strings as keys")
+    let text = serde_saphyr::to_string_with_options(value, options).expect("specs have only strings as keys");
+    // The dash before a comment has a space after it, which linters reject.
+    text.replace("- \n", "-\n")
 }
 
 /// Returns a ConfigMap as a document that another one follows.
@@ -109,11 +112,30 @@ struct Part<'a> {
 }
 
 impl<'a> Part<'a> {
-    fn child(&self, name: &Value, value: &'a Value) -> Commented<Self> {
+    fn child(&self, name: &Value, value: &'a Value) -> Self {
         let name = name.as_str().unwrap_or("-");
         let path = if self.path.is_empty() { name.to_owned() } else { format!("{}/{name}", self.path) };
-        let comment = self.comments.0.get(&path).map_or_default(|lines| lines.join("\n"));
-        Commented(Self { value, path, comments: self.comments }, comment)
+        Self { value, path, comments: self.comments }
+    }
+
+    fn is_scalar(&self) -> bool {
+        !self.value.is_mapping() && !self.value.is_sequence()
+    }
+
+    fn own_comments(&self) -> Vec<String> {
+        self.comments.0.get(&self.path).cloned().unwrap_or_default()
+    }
+
+    /// Adds the comments. That of a scalar would stand between its name and its value, so the mapping around it has it.
+    fn commented(self) -> Commented<Self> {
+        let mut lines = if self.is_scalar() { Vec::new() } else { self.own_comments() };
+        for (name, value) in self.value.as_mapping().into_iter().flatten() {
+            let (field, name) = (self.child(name, value), name.as_str().unwrap_or_default());
+            if field.is_scalar() {
+                lines.extend(field.own_comments().iter().map(|line| format!("{name}: {line}")));
+            }
+        }
+        Commented(self, lines.join("\n"))
     }
 
     fn fits_on_line(&self) -> bool {
@@ -129,9 +151,11 @@ impl Serialize for Part<'_> {
             Value::Mapping(fields) if self.fits_on_line() => FlowMap(fields).serialize(serializer),
             Value::Sequence(items) if self.fits_on_line() => FlowSeq(items).serialize(serializer),
             Value::Mapping(fields) => {
-                serializer.collect_map(fields.iter().map(|(name, it)| (name, self.child(name, it))))
+                serializer.collect_map(fields.iter().map(|(name, it)| (name, self.child(name, it).commented())))
             }
-            Value::Sequence(items) => serializer.collect_seq(items.iter().map(|item| self.child(&item["name"], item))),
+            Value::Sequence(items) => {
+                serializer.collect_seq(items.iter().map(|item| self.child(&item["name"], item).commented()))
+            }
             scalar => scalar.serialize(serializer),
         }
     }

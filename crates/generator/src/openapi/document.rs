@@ -134,6 +134,7 @@ fn too_deep() -> String {
     format!("the document must have at most {MAX_DEPTH} levels")
 }
 
+/// The parser of YAML alone would refuse valid JSON, such as a description with the character DEL.
 fn parse_text(text: &str, max_values: usize) -> Result<Value, String> {
     let json_error = match serde_json::from_str(text) {
         Ok(root) => return Ok(root),
