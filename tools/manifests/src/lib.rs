@@ -258,7 +258,7 @@ mod tests {
         assert_eq!(count(&admission()[0], ") ? '; spec"), count(&crds_with_rules()[0], r#""rule":"#));
     }
 
-    /// The API server compiles an expression in a time that grows with the square of its length, and admits no run meanwhile.
+    /// The API server compiles an expression in a time that grows with the square of its length, and admits no run until then.
     #[test]
     fn expressions_of_policy_are_short() {
         for variable in admission()[0]["spec"]["variables"].as_array().unwrap() {

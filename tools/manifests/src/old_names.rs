@@ -1,7 +1,7 @@
 //! CEL variables that find the names of format 1 in a spec. Templates of injections have no schema, so these follow the table alone.
 //!
 //! The API server admits nothing while it compiles a policy, and that time grows with the square of the length of an expression. So one
-//! variable collects all values of a shape, and each rule has a short expression of its own.
+//! variable collects all values of a shape, and each rule has a short, separate expression.
 
 use kube::Resource;
 use serde_json::{Value, json};
