@@ -112,7 +112,7 @@ pub fn step_path(object: &Value) -> Option<String> {
 
 /// Returns the status of a run with the state from its checkpoint.
 pub fn restore_status(status: &Value) -> Value {
-    let state = text(&status["checkpoint"]).strip_prefix("1:").and_then(|state| STANDARD.decode(state).ok());
+    let state = text(&status["checkpoint"]).split_once(':').and_then(|(_, state)| STANDARD.decode(state).ok());
     let state: Option<Value> = state.and_then(|state| serde_json::from_reader(DeflateDecoder::new(&*state)).ok());
     let mut restored = status.clone();
     if let (Some(Value::Object(state)), Value::Object(fields)) = (state, &mut restored) {
