@@ -103,6 +103,10 @@ fn check_counts(before: &Version, after: &Version, records: &Records<'_>, violat
 
 fn check_success(run: &Version, records: &Records<'_>, history: &History, violations: &mut Vec<Violation>) {
     let (spec, status) = (&run.object["spec"], &run.object["status"]);
+    // A dry run executes no step, and stores no record.
+    if spec["dryRun"] == true {
+        return;
+    }
     let attempt = status["attempt"].as_u64().unwrap_or(0);
     let mut parts: Vec<String> =
         (1..=status["cycles"]["completed"].as_u64().unwrap_or(0)).map(|it| it.to_string()).collect();

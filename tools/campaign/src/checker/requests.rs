@@ -33,7 +33,8 @@ fn check_precondition(request: &Request, violations: &mut Vec<Violation>) {
     let is_status = request.is_status() || request.is_injection_status();
     let is_finalizer = request.method == "PATCH"
         && (request.path.contains("/soakruns/") || !request.body["metadata"]["finalizers"].is_null());
-    if !(is_status || is_finalizer) {
+    // A dry run changes nothing, so it needs no precondition.
+    if !(is_status || is_finalizer) || request.query.contains("dryRun=All") {
         return;
     }
     if text(&request.body["metadata"]["resourceVersion"]).is_empty() {
