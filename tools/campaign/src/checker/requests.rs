@@ -33,8 +33,7 @@ fn check_precondition(request: &Request, violations: &mut Vec<Violation>) {
     let is_status = request.is_status() || request.is_injection_status();
     let is_finalizer = request.method == "PATCH"
         && (request.path.contains("/soakruns/") || !request.body["metadata"]["finalizers"].is_null());
-    // A dry run changes nothing, so it needs no precondition.
-    if !(is_status || is_finalizer) || request.query.contains("dryRun=All") {
+    if !(is_status || is_finalizer) || !crate::names::is_write(&request.method, &request.path, &request.query) {
         return;
     }
     if text(&request.body["metadata"]["resourceVersion"]).is_empty() {

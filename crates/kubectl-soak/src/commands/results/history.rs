@@ -74,13 +74,8 @@ pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result
 
 /// Replaces the messages that quote a line of a log.
 fn remove_quoted_lines(entry: &mut HistoryEntry) {
-    const MESSAGE: &str = "a pod logged a line that matches a pattern";
-    // The verdict starts with the message of the first finding.
-    if entry.findings.first().is_some_and(|first| first.kind == FindingKind::LogMatch) {
-        entry.verdict.message = MESSAGE.into();
-    }
     for finding in entry.findings.iter_mut().filter(|it| it.kind == FindingKind::LogMatch) {
-        finding.message = MESSAGE.into();
+        finding.message = "a pod logged a line that matches a pattern".into();
     }
 }
 
