@@ -4141,6 +4141,9 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        watchChanges:
+                          description: Whether the run notices what others change. It ends without a verdict if the `owner` is deleted, scaled to zero or gets another pod template. Requests don't count while its only pod is evicted, or a dependency in the namespace restarts or has a fault of another run.
+                          type: boolean
                       type: object
                     podLeaks:
                       description: Pods in which an ephemeral container measures memory, heap, goroutines, threads, descriptors, sockets and processes. The check `NAME/leaks` fails the run if one of them keeps growing, and names the function, class or file.
@@ -10102,6 +10105,14 @@ spec:
                       type: string
                     maxItems: 256
                     type: array
+                  expectedStatus:
+                    description: Statuses from 300 to 499 that are the right response, such as 302. Without it, the test needs an operation that gets a 2xx.
+                    items:
+                      maximum: 499.0
+                      minimum: 300.0
+                      type: integer
+                    maxItems: 8
+                    type: array
                   failFast:
                     description: Whether the test ends at its first finding.
                     type: boolean
@@ -10109,7 +10120,7 @@ spec:
                     description: Whether warnings are errors, which fail the test.
                     type: boolean
                   faults:
-                    description: 'Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle. A minus leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.'
+                    description: 'Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle, or the groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.'
                     items:
                       maxLength: 160
                       type: string
@@ -10331,7 +10342,7 @@ spec:
                     nullable: true
                     type: string
                   strict:
-                    description: Whether the test refuses to start if permissions or policies rule out a part of it.
+                    description: Whether the test refuses to start if permissions or policies rule out a smaller part of it, such as the search for leaks.
                     type: boolean
                   tokenFrom:
                     description: Key of a Secret with a bearer token for the requests of the load.
@@ -10679,6 +10690,10 @@ spec:
                     message:
                       description: Claim with its figures.
                       type: string
+                    repeat:
+                      description: Command that tests just this again.
+                      nullable: true
+                      type: string
                     skip:
                       description: Way to allow it.
                       nullable: true
@@ -10780,6 +10795,10 @@ spec:
                     description: Service and port that get the load.
                     nullable: true
                     type: string
+                  baseCommand:
+                    description: Command for the same requests and limits. The option `repeat` of a part completes it.
+                    nullable: true
+                    type: string
                   blockedDrain:
                     description: Reason why no drain can evict a pod of the workload.
                     nullable: true
@@ -10793,7 +10812,7 @@ spec:
                     nullable: true
                     type: string
                   digest:
-                    description: Digest of the requests and the faults, for `spec.test.agreedPlan`.
+                    description: Digest of the requests and the parts, for `spec.test.agreedPlan`.
                     nullable: true
                     type: string
                   duration:
@@ -10805,6 +10824,9 @@ spec:
                     items:
                       type: string
                     type: array
+                  hasDefaultPath:
+                    description: Whether the load only sends the request of a probe, because the user has named none.
+                    type: boolean
                   image:
                     description: Image of that container.
                     nullable: true
@@ -10814,6 +10836,9 @@ spec:
                     items:
                       description: Part of a test that is left out.
                       properties:
+                        doesNotApply:
+                          description: Whether the workload itself rules it out, so that it isn't a gap.
+                          type: boolean
                         fix:
                           default: ''
                           description: Change that lets the next test include it.
@@ -10855,6 +10880,31 @@ spec:
                     description: Part of that time in which single dependencies are down.
                     nullable: true
                     type: string
+                  parts:
+                    description: Parts of the test, in the order of their results.
+                    items:
+                      description: Part of a test that has its own result.
+                      properties:
+                        name:
+                          description: Name of the part.
+                          type: string
+                        repeat:
+                          description: Options that test just this part.
+                          type: string
+                        steps:
+                          description: Steps of the part as `PHASE/STEP`.
+                          items:
+                            type: string
+                          type: array
+                        without:
+                          description: Faults of the same test without this part.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - name
+                      type: object
+                    type: array
                   rate:
                     description: Number of requests per second. Unset for a script.
                     minimum: 0.0
@@ -11047,6 +11097,10 @@ spec:
                       type: string
                     message:
                       description: Claim with its figures.
+                      type: string
+                    repeat:
+                      description: Command that tests just this again.
+                      nullable: true
                       type: string
                     skip:
                       description: Way to allow it.

@@ -112,7 +112,7 @@ impl Operator {
             kubernetes_version: version.git_version.into(),
             traces: settings.traces.clone(),
             wakeups,
-            has_node_helpers: settings.faults.node_helper.is_some(),
+            node_helper: settings.faults.node_helper.clone(),
             injection_limits: Arc::new(settings.faults.limits.clone()),
             step_settings: soak_actions::steps::StepSettings {
                 networks: settings.networks.clone(),

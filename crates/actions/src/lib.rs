@@ -6,6 +6,7 @@
 
 pub mod connection;
 mod declared_containers;
+mod dry_run;
 mod ephemeral;
 pub mod evidence;
 pub mod faults;
@@ -15,3 +16,5 @@ mod log_lines;
 pub mod monitors;
 mod pull_secrets;
 pub mod steps;
+
+pub use dry_run::try_pod;

@@ -7,6 +7,7 @@
 
 #![warn(missing_docs)]
 
+pub mod advice;
 mod backoff;
 pub mod checkpoint;
 pub mod duration;

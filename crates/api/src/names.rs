@@ -81,6 +81,10 @@ pub mod label {
         pub const TEST_RUN: &str = "soak.dev/test-run";
         /// Annotation of a run with the call of `kubectl soak test` that has created it.
         pub const TEST_COMMAND: &str = "soak.dev/test-command";
+        /// Annotation of that run with the path of its script or its OpenAPI spec on the machine of the call.
+        pub const TEST_FILE: &str = "soak.dev/test-file";
+        /// Annotation of a pod template with which a test restarts the pods.
+        pub const RESTARTED_BY: &str = "soak.dev/restarted-by";
         /// Annotation of a run without `spec.test` with the plan that this command has made, as JSON.
         pub const TEST_PLAN: &str = "soak.dev/test-plan";
         /// Annotation on the NetworkPolicy of an injection with the reason why the effect is not verified.

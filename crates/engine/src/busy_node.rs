@@ -14,11 +14,10 @@ use crate::{Context, monitor::was_firing_during};
 use soak_analysis::load::TimeSpan;
 use soak_api::{
     Reason, RunState,
-    checkpoint::{
-        Alert, Alerts, Cause, CpuSample, Failure, OutputValue, SectionKind, SectionStatus, StepState, StepStatus,
-    },
+    checkpoint::{Alert, Alerts, Cause, CpuSample, Failure, SectionKind, SectionStatus, StepState, StepStatus},
     findings::{Diagnosis, Finding, Restart, RestartCause},
-    spec::{monitor::AlertPolicy, step::InjectStep},
+    spec::monitor::AlertPolicy,
+    status::test_plan::TestPlan,
     text,
 };
 use soak_plan::{
@@ -184,19 +183,22 @@ pub(crate) fn find_gap_outside_of_cycles(status: &RunState) -> Option<Finding> {
     let alerts = status.alerts.as_ref()?;
     let mut fired = alerts.items.iter().filter(|it| it.policy == AlertPolicy::FailRun && it.fired_at.is_some());
     let alert = fired.find(|alert| explains_alert(alerts, alert))?;
-    Some(soak_findings::excuse(Finding {
-        message: format!("a probe killed pod {}", alert.subject),
-        first_at: Some(alert.since),
-        source: Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() },
-        ..Finding::default()
-    }))
+    Some(soak_findings::excuse(
+        Finding {
+            message: format!("a probe killed pod {}", alert.subject),
+            first_at: Some(alert.since),
+            source: Cause::Alert { monitor: alert.monitor.clone(), alert: alert.alert.clone() },
+            ..Finding::default()
+        },
+        TestPlan::author(status.test_plan.as_deref()),
+    ))
 }
 
 fn explains_step(status: &RunState, step: &StepStatus) -> bool {
     let restarts = status.monitors().iter().flat_map(|monitor| &monitor.restarts);
     let own = restarts.filter(|restart| step.started_at <= Some(restart.at) && Some(restart.at) <= step.finished_at);
-    step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true))
-        || Diagnosis::read(&step.outputs).is_some_and(Diagnosis::clears_pods)
+    step.experiment().recovery.is_node_busy
+        || step.experiment().diagnosis.is_some_and(Diagnosis::clears_pods)
         || step.reason == Reason::NotRecovered && are_all_excused(own.map(|restart| restart.is_node_busy))
 }
 
@@ -222,7 +224,7 @@ pub(crate) fn excuse(section: &SectionStatus, status: &RunState, failure: Failur
         return failure;
     }
     let is_on_idle_node = |step: &StepStatus| {
-        Diagnosis::read(&step.outputs) == Some(Diagnosis::Outside) && !step.outputs.contains_key(InjectStep::BUSY_NODE)
+        step.experiment().diagnosis == Some(Diagnosis::Outside) && !step.experiment().recovery.is_node_busy
     };
     let (reason, circumstance) = if steps.into_iter().any(is_on_idle_node) {
         (Reason::OutsideCause, "with new pods too")

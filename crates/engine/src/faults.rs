@@ -10,52 +10,32 @@ use soak_api::{
     checkpoint::{
         Failure, Outcome, OutputValue, PhaseStatus, SectionKind, SectionStatus, StepFault, StepState, StepStatus,
     },
-    findings::{Fault, FaultBehavior},
-    spec::{
-        fault::{ClientBehavior, ConnectionFault},
-        step::InjectStep,
-    },
+    findings::{ExperimentKind, ExperimentResult, Fault},
+    spec::step::InjectStep,
 };
 use soak_findings::words;
 use soak_plan::{
     Plan,
     run::{
-        LoadRecovery, PhasePlan, RepairRole, StepPlan, Trouble,
+        PhasePlan, RepairRole, StepPlan,
         classify::{is_infrastructure, is_interruption},
     },
 };
 
-/// Returns the name of a fault for a sentence, such as `a stall of db:5432`. `outputs` are those of its step.
-pub(crate) fn title(trouble: Trouble, step: &str, outputs: &BTreeMap<String, OutputValue>) -> String {
-    let peers =
-        if let Some(OutputValue::Text(peers)) = outputs.get(InjectStep::PEERS) { Some(peers.clone()) } else { None };
-    let fault = Fault { step: step.into(), behavior: behavior(trouble), peers, ..Fault::default() };
-    if trouble == Trouble::OtherNetwork {
-        return format!("a bad network to {}", words::peers(&fault));
-    }
-    words::title(&fault)
-}
-
-pub(crate) const fn behavior(trouble: Trouble) -> Option<FaultBehavior> {
-    Some(match trouble {
-        Trouble::Connections(ConnectionFault::Stall) => FaultBehavior::Stall,
-        Trouble::Connections(ConnectionFault::Reset) => FaultBehavior::Reset,
-        Trouble::Connections(ConnectionFault::Dead) => FaultBehavior::DeadConnections,
-        Trouble::Clients(ClientBehavior::Abort) => FaultBehavior::Abort,
-        Trouble::Clients(ClientBehavior::ConnectAndClose) => FaultBehavior::ConnectAndClose,
-        Trouble::Clients(ClientBehavior::Burst) => FaultBehavior::Burst,
-        Trouble::Clients(ClientBehavior::UnknownPaths) => FaultBehavior::UnknownPaths,
-        Trouble::OtherNetwork | Trouble::Other => return None,
+/// Returns the name of a fault for a sentence, such as `a stall of db:5432`.
+pub(crate) fn title(step: &str, experiment: &ExperimentResult) -> String {
+    words::title(&Fault {
+        step: step.into(),
+        behavior: experiment.kind,
+        peers: experiment.effect.peers.clone(),
+        ..Fault::default()
     })
 }
 
 /// Returns whether the [`title`] of a fault needs a verb in the plural.
-pub(crate) const fn has_plural_title(trouble: Trouble) -> bool {
-    matches!(
-        trouble,
-        Trouble::Connections(ConnectionFault::Dead)
-            | Trouble::Clients(ClientBehavior::Abort | ClientBehavior::ConnectAndClose | ClientBehavior::UnknownPaths)
-    )
+pub(crate) const fn has_plural_title(kind: ExperimentKind) -> bool {
+    use ExperimentKind::{Abort, ConnectAndClose, DeadConnections, UnknownPaths};
+    matches!(kind, DeadConnections | Abort | ConnectAndClose | UnknownPaths)
 }
 
 /// Returns the names of the pods that a fault has targeted, if its outputs have them.
@@ -94,20 +74,13 @@ pub(crate) fn check_effects(plan: &Plan, section: &SectionStatus) -> Option<Fail
     let step = injections(plan, section.section, &section.phases).find(|step| had_no_effect(step))?;
     let name = &step.name;
     // The verdict explains a shortfall.
-    let problem = if shortfall(step).is_some() {
+    let problem = if step.experiment().effect.shortfall.is_some() {
         format!("the fault {name} has done less than its spec says")
     } else {
         format!("the operator did not observe the effect of the fault {name}")
     };
     let message = format!("{problem}, so the cycle may not have tested the system");
     (section.section == SectionKind::Cycle).then(|| Failure { reason: Reason::NoEffect, message, ..Failure::default() })
-}
-
-fn shortfall(step: &StepStatus) -> Option<&str> {
-    match step.outputs.get(InjectStep::SHORTFALL)? {
-        OutputValue::Text(text) => Some(text),
-        _ => None,
-    }
 }
 
 /// Returns the name of the injection that was active while the failed step ran. Without a failed step, the whole failed phase counts.
@@ -248,8 +221,9 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
         let is_expected = match status.tested_faults.get(&name) {
             Some(1..) => continue,
             Some(0) => true,
-            // A spec has an outage for more dependencies than most services have.
-            None if step.load_recovery.as_ref().is_some_and(LoadRecovery::is_outage) => continue,
+            // A spec has an outage for more dependencies than most services have, and a test evicts pods only if its restart fails.
+            None if step.experiment_kind() == Some(ExperimentKind::Outage) => continue,
+            None if step.experiment_kind() == Some(ExperimentKind::Restart) && status.test_plan.is_some() => continue,
             None => is_unconditional(plan, phase, step),
         };
         untested.push(UntestedFault { name, is_required: is_expected && !is_optional });

@@ -10,6 +10,7 @@
 //! This crate may use `soak-plan`, `soak-expr`, `soak-findings`, `soak-analysis` and `soak-api`.
 
 mod busy_node;
+mod evidence;
 mod faults;
 pub mod injection;
 pub mod monitor;
@@ -32,7 +33,7 @@ use std::collections::BTreeMap;
 use soak_api::{
     Backoff, Condition, ConditionStatus, Reason, RunState, SoakRun,
     checkpoint::{Cause, CheckpointError, Failure, StepStatus, Termination},
-    status::condition,
+    status::{condition, test_plan::TestPlan},
     text,
 };
 use soak_expr::Scope;
@@ -134,6 +135,8 @@ struct Context<'a> {
     prolongs_pause: bool,
     /// Times in which other programs have starved the pods.
     overloads: busy_node::Overloads,
+    /// Times in which others have disturbed the service.
+    disturbances: evidence::changes::Disturbances,
 }
 
 impl<'a> Context<'a> {
@@ -149,7 +152,13 @@ impl<'a> Context<'a> {
             loads: loads::View::default(),
             prolongs_pause: false,
             overloads: busy_node::Overloads::default(),
+            disturbances: evidence::changes::Disturbances::default(),
         }
+    }
+
+    /// Returns the plan of the run if it is a test. The status has it before the first step starts.
+    fn test_plan(&self) -> Option<&'a TestPlan> {
+        self.run.status.as_ref()?.test_plan.as_deref()
     }
 
     /// Requests an effect, unless it was requested already.

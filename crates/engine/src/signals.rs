@@ -8,6 +8,7 @@ use soak_api::{
     checkpoint::{Alert, Cause, Failure, Outcome, SectionKind, SectionStatus, SentSignal, SignalOutcome, StepState},
     text,
 };
+use soak_api::{advice::Author, status::test_plan::TestPlan};
 use soak_plan::{ObjectEventType, Plan};
 
 /// Time for which results wait for the effect of a signal. An inspector waits half as long.
@@ -24,7 +25,11 @@ pub(crate) fn store(status: &mut RunState, context: &mut Context<'_>) {
             stored.outcome = signal.outcome;
         } else {
             alerts.signals.push(signal.clone());
-            context.emit_event(ObjectEventType::Warning, Reason::DisturbedByInspector.as_str(), describe(signal));
+            context.emit_event(
+                ObjectEventType::Warning,
+                Reason::DisturbedByInspector.as_str(),
+                describe(signal, TestPlan::author(context.test_plan())),
+            );
         }
     }
 }
@@ -79,16 +84,20 @@ pub(crate) fn excuse(signal: &SentSignal, message: &str) -> Failure {
 }
 
 /// Says what has happened after a signal, and how to avoid it.
-pub(crate) fn describe(signal: &SentSignal) -> String {
+pub(crate) fn describe(signal: &SentSignal, author: Author) -> String {
     let SentSignal { name, pod, .. } = signal;
     let effect = if signal.has_exited() { "exited on" } else { "did not respond to" };
+    let option = soak_findings::without_signals(author).word(author);
     format!(
-        "pod {pod} {effect} the {name} with which the inspector measures the heap, so its image got no more signals; \
-         set forceCollections: false"
+        "pod {pod} {effect} the {name} with which the inspector measures the heap, so its image got no more signals; set {option}"
     )
 }
 
 /// Describes the worst signal of a run.
 pub(crate) fn describe_worst(status: &RunState) -> Option<String> {
-    status.signals().iter().min_by_key(|signal| !signal.has_exited()).map(describe)
+    status
+        .signals()
+        .iter()
+        .min_by_key(|signal| !signal.has_exited())
+        .map(|signal| describe(signal, TestPlan::author(status.test_plan.as_deref())))
 }

@@ -1,46 +1,117 @@
 //! Fix for each kind of finding, and the way to allow it. `docs/reference/findings.md` has the long form.
 
-use crate::{
-    reader::{Allow, Reader},
-    words,
-};
+use crate::{reader::Allow, words};
 use soak_analysis::load::cause;
 use soak_api::{
-    MetricName, Reason, RequestFigure,
+    MetricName, Reason, RequestFigure, advice,
+    advice::{Advice, TestOption},
     checkpoint::{Cause, CheckResult, GapCause, NextStep, ResidueEvidence, Resource, Runtime, Site, Unmeasured},
-    findings::{Diagnosis, Fault, FaultBehavior, FindingKind, Incident, IncidentKind, RequestEffect, RestartCause},
+    findings::{
+        Diagnosis, Ending, ExperimentKind, Fault, FindingKind, Incident, IncidentKind, RequestEffect, RestartCause,
+    },
     format,
     spec::criteria::Statistic,
+    status::test_plan::TestPlan,
 };
 
-pub(crate) const BUSY_NODE: &str = "repeat the run on a node with idle CPU, or raise the CPU requests of the pods";
-pub(crate) const STARVED_DEPENDENCY: &str =
-    "repeat the run on a node with idle CPU, or give the dependencies of the service CPU requests";
-pub(crate) const OUTSIDE_CAUSE: &str = "check the dependencies of the service and its network, and repeat the run";
 pub(crate) const UNREPAIRED: &str = "the service may still be broken, so check it, and restart its pods if necessary";
 const OVERLOAD: &str =
     "limit retries with a budget and a backoff, and limit queues, so that work that nothing waits for is dropped";
 const REAP: &str = "let an init process reap orphans: set shareProcessNamespace: true, or run tini as PID 1; if the program starts these processes itself, wait for each";
 pub(crate) const UNDECIDED: &str = "give the check the samples that it lacks, usually with a longer run";
-pub(crate) const UNDECIDED_TEST: &str = "repeat the test with a longer --duration, or a higher --rate";
-pub(crate) const OPEN_LEAK: &str = "repeat the run for as long as it needs, as with --duration";
-/// Fix for a gap whose message names its cause.
-pub const REPEAT: &str = "remove the cause, and repeat the run";
 pub(crate) const READ_EVENTS: &str = "read the events and logs of the pods, which kubectl soak logs --failed shows";
 pub(crate) const READ_REPORT: &str = "read why in the report, and repeat the test";
 pub(crate) const START_LOAD: &str = "remove the cause, which kubectl soak events shows, and repeat the test";
-pub(crate) const FIX_FIRST: &str = "fix that finding, and repeat the run";
-pub(crate) const UNPROVEN: &str = "repeat only this fault in a longer run, and watch whether the resource levels off";
-pub(crate) const UNJUDGED_RESOURCE: &str = "if this part matters, check its growth in a longer run";
 pub(crate) const NO_PEERS: &str = "nothing, if they need none; otherwise, send a request that needs one";
-pub(crate) const NO_EFFECT: &str = "send a request that needs the dependency, with --path";
-pub(crate) const MORE_OUTAGES: &str = "use --duration 1h or more, in which eight dependencies fail alone";
 pub(crate) const SHORTFALL: &str = "remove the reason, because the recovery from this fault is untested";
-pub(crate) const REJECTED: &str =
-    "give these requests credentials and IDs that the application accepts, as with --token-from and --parameter";
 
-/// Advice for one finding.
-pub(crate) struct Advice {
+/// Returns the fix for a gap whose message names its cause.
+pub fn repeat_without_cause() -> Advice {
+    advice!["remove the cause, and repeat the ", Advice::noun()]
+}
+
+pub(crate) fn for_busy_node() -> Advice {
+    advice!["repeat the ", Advice::noun(), " on a node with idle CPU, or raise the CPU requests of the pods"]
+}
+
+pub(crate) fn for_starved_dependency() -> Advice {
+    advice![
+        "repeat the ",
+        Advice::noun(),
+        " on a node with idle CPU, or give the dependencies of the service CPU requests"
+    ]
+}
+
+pub(crate) fn for_outside_cause() -> Advice {
+    advice!["check the dependencies of the service and its network, and repeat the ", Advice::noun()]
+}
+
+pub(crate) fn for_disturbance() -> Advice {
+    advice!["repeat the ", Advice::noun(), " while nothing else changes the service or its dependencies"]
+}
+
+pub(crate) fn for_too_few_samples() -> Advice {
+    advice!["repeat the test with a longer ", TestOption::Duration, ", or a higher ", TestOption::Rate]
+}
+
+pub(crate) fn for_short_search() -> Advice {
+    advice!["repeat the ", Advice::noun(), " for as long as it needs, as with ", TestOption::Duration]
+}
+
+pub(crate) fn for_earlier_finding() -> Advice {
+    advice!["fix that finding, and repeat the ", Advice::noun()]
+}
+
+pub(crate) fn for_unproven_residue() -> Advice {
+    advice!["repeat only this fault in a longer ", Advice::noun(), ", and watch whether the resource levels off"]
+}
+
+pub(crate) fn for_unjudged_resource() -> Advice {
+    advice!["if this part matters, watch its growth in a longer ", Advice::noun()]
+}
+
+pub(crate) fn for_unused_dependency() -> Advice {
+    advice!["send a request that needs the dependency, with ", TestOption::Path]
+}
+
+pub(crate) fn for_more_outages() -> Advice {
+    advice!["use ", TestOption::Duration.set("1h"), " or more, in which eight dependencies fail alone"]
+}
+
+pub(crate) fn for_rejected_requests() -> Advice {
+    advice![
+        "give these requests credentials and IDs that the application accepts, as with ",
+        TestOption::TokenFrom,
+        " and ",
+        TestOption::Parameter
+    ]
+}
+
+pub(crate) fn for_ending(ending: Ending) -> Advice {
+    let credentials = advice![TestOption::TokenFrom, " or ", TestOption::HeaderFrom];
+    match ending {
+        Ending::NoRequests => "correct the script, so that it sends requests".into(),
+        Ending::NoSuccess(status) => {
+            let status = status.map_or_else(|| "STATUS".into(), |status| status.to_string());
+            let expect = TestOption::ExpectStatus.list(&[status]);
+            advice![
+                "name a request that works with ",
+                TestOption::Path,
+                ", or log in with ",
+                credentials,
+                "; if that response is right, add ",
+                expect
+            ]
+        }
+        Ending::Denied => advice!["give the load credentials that the application accepts, with ", credentials],
+        Ending::Expired => "give the load credentials that last for the whole test".into(),
+        Ending::BusyNode => for_busy_node(),
+        Ending::WorkloadChanged => "repeat the test while nothing deploys, deletes or scales the workload".into(),
+    }
+}
+
+/// Fix for one finding, and the way to allow it.
+pub(crate) struct Remedy {
     pub fix: String,
     pub allow: Option<Allow>,
 }
@@ -61,7 +132,7 @@ pub(crate) fn for_reason(reason: &Reason) -> String {
 }
 
 /// Returns the advice for an incident. If its fault is an outage, `requests` says what has happened to them.
-pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests: Option<RequestEffect>) -> Advice {
+pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests: Option<RequestEffect>) -> Remedy {
     let own = match incident.source.clone() {
         Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(Allow::Line { monitor }),
         Cause::Alert { monitor, alert } => Some(Allow::Alert { monitor, alert }),
@@ -79,7 +150,7 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests:
         IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own),
         IncidentKind::Step => (for_reason(&incident.reason), own),
     };
-    Advice { fix, allow }
+    Remedy { fix, allow }
 }
 
 const LOG_MATCH: &str = "fix the error that the line reports; kubectl soak logs --failed shows the lines around it";
@@ -99,21 +170,22 @@ pub(crate) fn for_dead_connections(fault: &Fault) -> String {
 fn for_recovery(fault: Option<&Fault>) -> String {
     let peers = fault.map_or_default(words::peers);
     match fault.and_then(|fault| fault.behavior) {
-        Some(FaultBehavior::DeadConnections) => fault.map_or_default(for_dead_connections),
-        Some(FaultBehavior::Stall) => {
+        Some(ExperimentKind::DeadConnections) => fault.map_or_default(for_dead_connections),
+        Some(ExperimentKind::Stall) => {
             format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
         }
-        Some(FaultBehavior::Reset | FaultBehavior::Outage) => {
+        Some(ExperimentKind::Reset | ExperimentKind::Outage) => {
             format!("let the drivers for {peers} drop broken connections, and connect again")
         }
-        Some(FaultBehavior::Burst) => {
+        Some(ExperimentKind::Burst) => {
             "limit the queue of requests, and release each slot of a pool on errors too".into()
         }
-        Some(FaultBehavior::Abort | FaultBehavior::ConnectAndClose) => {
+        Some(ExperimentKind::Abort | ExperimentKind::ConnectAndClose) => {
             "when a client leaves, release the connection, lock or worker of its request".into()
         }
-        Some(FaultBehavior::UnknownPaths) => "keep no state for each unknown path, and ban no client for them".into(),
-        None => "give calls a deadline and connect again after errors; the report shows where the pods waited".into(),
+        Some(ExperimentKind::UnknownPaths) => "keep no state for each unknown path, and ban no client for them".into(),
+        Some(ExperimentKind::Restart | ExperimentKind::Kill | ExperimentKind::Lifecycle) => "read the logs of the new pods with kubectl soak logs --failed, and let them get ready only when they can serve".into(),
+Some(ExperimentKind::BadNetwork) | None => "give calls a deadline and connect again after errors; the report shows where the pods waited".into(),
     }
 }
 
@@ -122,16 +194,16 @@ fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<Requ
     let has = |behavior| fault.filter(|fault| fault.behavior == Some(behavior));
     match (cause, peers) {
         // The kill has freed the pod, and a more tolerant probe would make the outage longer.
-        (RestartCause::LivenessProbe, _) if let Some(fault) = has(FaultBehavior::DeadConnections) => {
+        (RestartCause::LivenessProbe, _) if let Some(fault) = has(ExperimentKind::DeadConnections) => {
             for_dead_connections(fault)
         }
         (RestartCause::LivenessProbe, Some(peers)) if requests == Some(RequestEffect::Hang) => format!(
             "let calls to {peers} fail within a few seconds, also while they wait for a pool, so that they can't occupy all workers; or use a tcpSocket probe"
         ),
-        (RestartCause::LivenessProbe, Some(peers)) if has(FaultBehavior::Outage).is_some() => {
+        (RestartCause::LivenessProbe, Some(peers)) if has(ExperimentKind::Outage).is_some() => {
             format!("don't let the liveness probe depend on {peers}; probe a path that needs no dependency")
         }
-        (RestartCause::MemoryLimit | RestartCause::HeapLimit, Some(peers)) if has(FaultBehavior::Outage).is_some() => {
+        (RestartCause::MemoryLimit | RestartCause::HeapLimit, Some(peers)) if has(ExperimentKind::Outage).is_some() => {
             format!("limit the queue of what waits for {peers}, and drop or reject the rest")
         }
         (RestartCause::LivenessProbe, Some(peers)) => format!(
@@ -152,8 +224,8 @@ fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<Requ
     }
 }
 
-pub(crate) fn for_check(kind: FindingKind, result: &CheckResult, reader: Reader<'_>) -> Advice {
-    let (evidence, is_test) = (&result.evidence, reader.test().is_some());
+pub(crate) fn for_check(kind: FindingKind, result: &CheckResult, is_test: bool) -> Remedy {
+    let evidence = &result.evidence;
     let error = evidence.failed_requests.by_cause.iter().max_by_key(|(_, count)| **count);
     let fix = match (kind, error.map(|(error, _)| error.as_str())) {
         (FindingKind::Spin, _) if is_test => "find the loop that never waits, such as a retry without a backoff",
@@ -181,7 +253,7 @@ pub(crate) fn for_check(kind: FindingKind, result: &CheckResult, reader: Reader<
         }
         _ => "compare the time of the worst samples with the faults in the timeline",
     };
-    Advice { fix: fix.into(), allow: Some(allow_check(kind, result, is_test)) }
+    Remedy { fix: fix.into(), allow: Some(allow_check(kind, result, is_test)) }
 }
 
 fn allow_check(kind: FindingKind, CheckResult { status, evidence }: &CheckResult, is_test: bool) -> Allow {
@@ -200,11 +272,12 @@ fn allow_check(kind: FindingKind, CheckResult { status, evidence }: &CheckResult
 }
 
 /// Returns the fix for a search for leaks that couldn't decide.
-pub(crate) fn for_open_leak(step: NextStep, resource: Option<&Resource>, reader: Reader<'_>) -> String {
+pub(crate) fn for_open_leak(step: NextStep, resource: Option<&Resource>, plan: Option<&TestPlan>) -> String {
+    let author = TestPlan::author(plan);
     let round_up =
         |hours: f64| format::forecast(if hours < 3.0 { (hours * 60.0 - 1e-6).ceil() / 60.0 } else { hours.ceil() });
     let resource = resource.map_or_default(ToString::to_string);
-    match (step, reader.test()) {
+    match (step, plan) {
         (NextStep::RaiseLimit, _) => "raise the limit to see whether the growth ends".into(),
         (NextStep::RunLonger { hours }, None) => {
             format!("a decision needs a run with a duration of {}", round_up(hours))
@@ -222,13 +295,19 @@ pub(crate) fn for_open_leak(step: NextStep, resource: Option<&Resource>, reader:
         (NextStep::RunLonger { hours } | NextStep::LiveLonger { hours, .. }, Some(plan)) => {
             // Faults and restarts take up to half of a test.
             let current = plan.duration.map_or(0.0, |it| it.as_std().as_secs_f64() / 60.0);
-            format!("repeat the test with --duration {}m", (120.0 * hours).max(2.0 * current).ceil())
+            let minutes = (120.0 * hours).max(2.0 * current).ceil();
+            advice!["repeat the test with ", TestOption::Duration.set(format!("{minutes}m"))].word(author)
         }
         (NextStep::MeasureHeap, Some(_)) => {
-            "watch the heap in the metrics of your runtime, and add --ignore memory".into()
+            advice!["watch the heap in the metrics of your runtime, and add ", TestOption::Ignore.list(&["memory"])]
+                .word(author)
         }
-        (NextStep::Ignore, Some(_)) => format!("remove the cause, or go without it with --ignore {resource}"),
-        (NextStep::RepeatFaults, Some(_)) => "repeat the test with a longer --duration".into(),
+        (NextStep::Ignore, Some(_)) => {
+            advice!["remove the cause, or go without it with ", TestOption::Ignore.list(&[resource])].word(author)
+        }
+        (NextStep::RepeatFaults, Some(_)) => {
+            advice!["repeat the test with a longer ", TestOption::Duration].word(author)
+        }
     }
 }
 
@@ -243,11 +322,11 @@ pub(crate) const fn for_unmeasured(unmeasured: &Unmeasured) -> &'static str {
     }
 }
 
-pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advice {
-    let allow = resource.map(|resource| Allow::Growth(resource.to_string()));
+pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Remedy {
+    let allow = resource.map(|resource| allow_growth(resource, site));
     // An orphan and a child of PID 1 look the same.
     if resource == Some(&Resource::Processes) && site.is_some_and(|site| site.ends_with(Site::ZOMBIE)) {
-        return Advice { fix: REAP.into(), allow };
+        return Remedy { fix: REAP.into(), allow };
     }
     let site = site.map_or_default(|site| format!(", starting at {site}"));
     let fix = match resource {
@@ -256,25 +335,38 @@ pub(crate) fn for_leak(resource: Option<&Resource>, site: Option<&str>) -> Advic
         Some(Resource::Processes) => "wait for each child process",
         _ => "find what keeps these objects, and remove them or limit their cache",
     };
-    Advice { fix: format!("{fix}{site}"), allow }
+    Remedy { fix: format!("{fix}{site}"), allow }
 }
 
-pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Advice {
+pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Remedy {
     let held = residue.resource.noun();
     let fix = match fault.behavior {
-        Some(FaultBehavior::Abort | FaultBehavior::ConnectAndClose) => {
+        Some(ExperimentKind::Abort | ExperimentKind::ConnectAndClose) => {
             format!("when a client leaves, cancel the calls of its request, and release their {held}")
         }
-        Some(FaultBehavior::Burst) => {
+        Some(ExperimentKind::Burst) => {
             format!("limit the pool that holds the {held}, and let it shrink when it is idle")
         }
-        Some(FaultBehavior::UnknownPaths) => {
+        Some(ExperimentKind::UnknownPaths) => {
             "keep nothing for each path, such as a label of a metric; a cache needs a limit".into()
         }
-        Some(FaultBehavior::Stall | FaultBehavior::Reset | FaultBehavior::DeadConnections | FaultBehavior::Outage) => {
+        Some(
+            ExperimentKind::Stall | ExperimentKind::Reset | ExperimentKind::DeadConnections | ExperimentKind::Outage,
+        ) => {
             format!("when a call to {} fails, release its {held}; a newer driver may do that", words::peers(fault))
         }
-        None => format!("release the {held} on the path that handles this fault"),
+        Some(
+            ExperimentKind::BadNetwork | ExperimentKind::Restart | ExperimentKind::Kill | ExperimentKind::Lifecycle,
+        )
+        | None => format!("release the {held} on the path that handles this fault"),
     };
-    Advice { fix, allow: Some(Allow::Growth(residue.resource.to_string())) }
+    Remedy { fix, allow: Some(allow_growth(&residue.resource, residue.site.as_deref())) }
+}
+
+/// Returns the narrowest way to allow a growth: its site without the line or the state, or else its whole resource.
+fn allow_growth(resource: &Resource, site: Option<&str>) -> Allow {
+    /// Maximum length of an item of `ignore` in bytes.
+    const MAX_BYTES: usize = 160;
+    let name = site.map(words::without_place).filter(|name| (1..=MAX_BYTES).contains(&name.len()));
+    Allow::Growth(name.map_or_else(|| resource.to_string(), str::to_owned))
 }

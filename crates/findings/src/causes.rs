@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 
-use crate::{Found, Role, advice};
+use crate::{Found, Role, Run, advice};
 use soak_api::{
     checkpoint::{Resource, TimeRange},
     findings::{Finding, FindingKind},
@@ -12,7 +12,7 @@ use soak_api::{
 const REACH: TimeDelta = TimeDelta::minutes(1);
 
 /// Returns the findings without their consequences, and each ID once. The order stays.
-pub(crate) fn fold(mut all: Vec<Found>) -> Vec<Finding> {
+pub(crate) fn fold(run: &Run<'_>, mut all: Vec<Found>) -> Vec<Finding> {
     let causes: Vec<Option<usize>> = all.iter().map(|effect| find_cause(effect, &all)).collect();
     let has_lost_pods = all.iter().any(|it| matches!(it.role, Role::Restart(..) | Role::Outage(_)));
     for index in 0..all.len() {
@@ -25,7 +25,7 @@ pub(crate) fn fold(mut all: Vec<Found>) -> Vec<Finding> {
         if all[index].role == Role::OpenLeak && has_lost_pods {
             let gap = &mut all[index].finding;
             gap.message = "leaks couldn't be decided, because a finding has cut the life of the pods short".into();
-            advice::FIX_FIRST.clone_into(&mut gap.fix);
+            gap.fix = run.word(advice::for_earlier_finding());
         }
     }
     let mut kept: Vec<Finding> = Vec::new();

@@ -3,8 +3,9 @@
 
 use chrono::TimeDelta;
 
-use crate::{Run, words::counted};
+use crate::{Run, without_signals, words::counted};
 use soak_api::{
+    advice::Author,
     checkpoint::{Evidence, Starvation, TimeRange},
     findings::{Incident, IncidentKind, RestartCause},
     format,
@@ -33,8 +34,9 @@ pub(crate) fn find_for_incident(run: &Run<'_>, incident: &Incident) -> Vec<Strin
     }
     let shortest = periods.iter().map(|period| (period.until - period.from).as_seconds_f64()).reduce(f64::min);
     let min_pause = LONG_PAUSE.max(shortest.unwrap_or(0.0) / 2.0);
-    let found = starvation(run.sections, &periods).or_else(|| collection(run.sections, &periods, min_pause));
-    Vec::from_iter(found.map(|clause| run.reader.translate(&clause)))
+    let found =
+        starvation(run.sections, &periods).or_else(|| collection(run.sections, &periods, min_pause, run.author()));
+    Vec::from_iter(found)
 }
 
 pub(crate) fn find_for_check(run: &Run<'_>, evidence: &Evidence) -> Vec<String> {
@@ -52,8 +54,8 @@ pub(crate) fn find_for_check(run: &Run<'_>, evidence: &Evidence) -> Vec<String> 
     let late = load.filter(|load| load.late > load.total.figures.requests / REQUESTS_PER_LATE_ONE);
     let late = late.map(|load| format!("the workers lacked CPU, and started {} late", counted(load.late, "request")));
     // A starved container is slow in its collections too, so starvation explains more.
-    let found = starved.or_else(|| collection(run.sections, &evidence.periods, min_pause)).or(late);
-    Vec::from_iter(found.map(|clause| run.reader.translate(&clause)))
+    let found = starved.or_else(|| collection(run.sections, &evidence.periods, min_pause, run.author())).or(late);
+    Vec::from_iter(found)
 }
 
 /// Returns the clause about the longest starvation, if starvations cover at least half of most periods.
@@ -75,7 +77,12 @@ fn starvation(sections: &[&CycleRecord], periods: &[TimeRange]) -> Option<String
 }
 
 /// Returns the clause about the longest forced collection in one of the periods, if it has taken at least `min_seconds`.
-pub fn collection(sections: &[&CycleRecord], periods: &[TimeRange], min_seconds: f64) -> Option<String> {
+pub fn collection(
+    sections: &[&CycleRecord],
+    periods: &[TimeRange],
+    min_seconds: f64,
+    author: Author,
+) -> Option<String> {
     let is_near = |collection: &&Collection| {
         let reach = TimeDelta::milliseconds(collection.milliseconds.into()) + AFTERMATH;
         periods.iter().any(|period| collection.at <= period.until && period.from - collection.at <= reach)
@@ -85,9 +92,10 @@ pub fn collection(sections: &[&CycleRecord], periods: &[TimeRange], min_seconds:
     let seconds = f64::from(longest.milliseconds) / 1e3;
     (seconds >= min_seconds).then(|| {
         format!(
-            "a forced collection took {} in pod {} at that time, which podLeaks.forceCollections: false avoids",
+            "a forced collection took {} in pod {} at that time, which {} avoids",
             format::duration(seconds),
-            longest.pod
+            longest.pod,
+            without_signals(author).word(author)
         )
     })
 }

@@ -6,8 +6,10 @@ use crate::{
     Run, advice,
     words::{self, count, whole_seconds},
 };
+use soak_analysis::load::cause;
 use soak_api::{
-    findings::{Dependency, FaultBehavior, FaultResult, Finding, FindingKind, IncidentKind, Outage, RequestEffect},
+    advice::Advice,
+    findings::{Dependency, ExperimentKind, FaultResult, Finding, FindingKind, IncidentKind, Outage, RequestEffect},
     format,
     records::{CycleRecord, SummaryRecord},
 };
@@ -27,7 +29,7 @@ pub fn rows(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<[String; 
 
 fn row(run: &Run<'_>, result: &FaultResult) -> Option<[String; 4]> {
     let (dependency, outage) = result.dependency.as_ref().zip(result.outage.as_ref())?;
-    let mut effects = Vec::from_iter(is_tested(result).then(|| describe_requests(outage.requests)).flatten());
+    let mut effects = Vec::from_iter(is_tested(result).then(|| describe_requests(outage)).flatten());
     let mut incidents = run.incidents.failures.iter().filter(|it| it.fault == Some(result.fault.path()));
     if incidents.clone().any(|it| matches!(it.kind, IncidentKind::Restart(_))) {
         effects.push("pods restart".into());
@@ -49,16 +51,17 @@ fn row(run: &Run<'_>, result: &FaultResult) -> Option<[String; 4]> {
     (!effects.is_empty()).then(|| [dependency.name.clone(), connections, effects.join("; "), recovery])
 }
 
-fn describe_requests(effect: RequestEffect) -> Option<String> {
-    Some(match effect {
+fn describe_requests(outage: &Outage) -> Option<String> {
+    let status = outage.error.as_deref().and_then(cause::to_status).map_or_default(|status| format!(" with {status}"));
+    Some(match outage.requests {
         RequestEffect::Unknown => return None,
         RequestEffect::Succeed => "requests succeed".into(),
         RequestEffect::Slow { seconds } => format!("requests succeed after {}", format::duration(seconds)),
         RequestEffect::Fail { share, seconds } if share >= ALL => {
-            format!("requests fail after {}", format::duration(seconds))
+            format!("requests fail{status} after {}", format::duration(seconds))
         }
         RequestEffect::Fail { share, .. } => {
-            format!("{} of the requests fail", format::value((100.0 * share).round() / 100.0, "%"))
+            format!("{} of the requests fail{status}", format::value((100.0 * share).round() / 100.0, "%"))
         }
         RequestEffect::Hang => "requests get no response".into(),
     })
@@ -82,7 +85,11 @@ pub(crate) fn has_restart(run: &Run<'_>, outage: &Outage) -> bool {
 /// Returns the gaps for the dependencies that the requests don't use, and for those beyond the last outage.
 pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
     let (outages, others): (Vec<&FaultResult>, Vec<&FaultResult>) =
-        run.incidents.faults.iter().partition(|it| it.fault.behavior == Some(FaultBehavior::Outage));
+        run.incidents.faults.iter().partition(|it| it.fault.behavior == Some(ExperimentKind::Outage));
+    // The gap of an outage that proves nothing has its reason.
+    if outages.iter().any(|it| it.uncertainty.is_some()) {
+        return Vec::new();
+    }
     if outages.is_empty() || !run.is_judged() || run.has_ended_early() {
         return Vec::new();
     }
@@ -90,13 +97,13 @@ pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
         let mut own = outages.iter().filter(|it| it.dependency.as_ref().is_some_and(|it| it.name == dependency.name));
         own.any(|result| is_tested(result))
     };
-    let gap = |subject: &str, all: &[Dependency], reason: &str, fix: &str| {
+    let gap = |subject: &str, all: &[Dependency], reason: &str, fix: Advice| {
         let names: Vec<&str> = all.iter().filter(|it| !has_result(it)).map(|it| it.name.as_str()).collect();
         (!names.is_empty()).then(|| Finding {
             id: words::id(FindingKind::NotTested, subject),
             kind: FindingKind::NotTested,
             message: format!("not tested: what the service does without {} (because {reason})", names.join(", ")),
-            fix: fix.into(),
+            fix: run.word(fix),
             ..Finding::default()
         })
     };
@@ -104,7 +111,12 @@ pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
     let (failed, rest) = all.split_at(outages.len().min(all.len()));
     // If the requests use no dependency at all, the gap of the other faults says so.
     let is_named = !all.iter().any(has_result) && others.iter().any(|it| it.fault.peers.is_some() && it.shortfalls > 0);
-    let unused = gap("unused-dependencies", failed, "few or no requests cause calls to it", advice::NO_EFFECT);
+    let unused =
+        gap("unused-dependencies", failed, "few or no requests cause calls to it", advice::for_unused_dependency());
     let reason = format!("only the {} busiest dependencies fail alone", outages.len());
-    unused.filter(|_| !is_named).into_iter().chain(gap("dependencies", rest, &reason, advice::MORE_OUTAGES)).collect()
+    unused
+        .filter(|_| !is_named)
+        .into_iter()
+        .chain(gap("dependencies", rest, &reason, advice::for_more_outages()))
+        .collect()
 }

@@ -9,8 +9,9 @@ use crate::{
 use soak_analysis::load::{MAX_NAMES, OTHER, SCRIPT};
 use soak_api::{
     RequestFigure,
-    checkpoint::{Cause, CheckResult, Outcome, RunPhase},
-    findings::{FaultBehavior, FaultResult, Finding, FindingKind, Incident},
+    advice::{Advice, Author},
+    checkpoint::{Cause, CheckResult, GapCause, Outcome, RunPhase},
+    findings::{ExperimentKind, FaultResult, Finding, FindingKind, Incident},
     records::{CycleRecord, SummaryRecord, find_untested},
 };
 
@@ -65,7 +66,7 @@ pub(crate) fn simplify(run: &Run<'_>, all: &mut Vec<Found>) {
         (finding.message, finding.fix) = (message.into(), advice::READ_REPORT.into());
     }
     let is_of_load = |it: &Found| it.finding.kind.prevents_success() && matches!(it.finding.source, Cause::Load { .. });
-    if run.has_sent_nothing() && all.iter().any(is_of_load) {
+    if run.has_sent_nothing() && run.incidents.ending.is_none() && all.iter().any(is_of_load) {
         all.retain(|it| !it.finding.kind.is_gap() || is_of_load(it));
         for Found { finding, .. } in all.iter_mut().filter(|it| is_of_load(it)) {
             if !run.has_ended_early() {
@@ -78,37 +79,40 @@ pub(crate) fn simplify(run: &Run<'_>, all: &mut Vec<Found>) {
 
 /// Returns the gaps for the parts that the plan of a finished test has left out.
 pub(crate) fn left_out(run: &Run<'_>) -> Vec<Finding> {
-    let parts = run.reader.test().filter(|_| run.is_judged()).into_iter().flat_map(|plan| &plan.left_out);
-    parts.map(|part| Finding { fix: part.fix.clone(), ..words::not_tested(&part.describe()) }).collect()
+    let parts = run.plan.filter(|_| run.is_judged()).into_iter().flat_map(|plan| &plan.left_out);
+    parts
+        .filter(|part| !part.does_not_apply)
+        .map(|part| Finding { fix: part.fix.clone(), ..words::not_tested(&part.describe()) })
+        .collect()
 }
 
-fn gap(kind: FindingKind, subject: &str, message: String, fix: &str) -> Finding {
+pub(crate) fn gap(kind: FindingKind, subject: &str, message: String, fix: impl Into<String>) -> Finding {
     Finding { id: words::id(kind, subject), kind, message, fix: fix.into(), ..Finding::default() }
 }
 
 /// Turns a symptom that the node has caused into a gap.
-pub fn excuse(symptom: Finding) -> Finding {
+pub fn excuse(symptom: Finding, author: Author) -> Finding {
     let message =
         format!("other programs overloaded the node and starved the pods, so this proves nothing: {}", symptom.message);
     Finding {
         during: symptom.during,
         first_at: symptom.first_at,
         source: symptom.source,
-        ..gap(FindingKind::BusyNode, "cpu", message, advice::BUSY_NODE)
+        ..gap(FindingKind::BusyNode, "cpu", message, advice::for_busy_node().word(author))
     }
 }
 
 /// Turns a missing recovery that new pods have shown too into a gap.
-pub(crate) fn outside_cause(symptom: Finding, incident: &Incident) -> Finding {
+pub(crate) fn outside_cause(run: &Run<'_>, symptom: Finding, incident: &Incident) -> Finding {
     let (kind, subject, node, fix) = if incident.is_node_busy {
-        (FindingKind::BusyNode, "cpu", " on a node without idle CPU", advice::STARVED_DEPENDENCY)
+        (FindingKind::BusyNode, "cpu", " on a node without idle CPU", advice::for_starved_dependency())
     } else {
-        (FindingKind::Incomplete, "outside-cause", "", advice::OUTSIDE_CAUSE)
+        (FindingKind::Incomplete, "outside-cause", "", advice::for_outside_cause())
     };
     let message =
         format!("new pods had the same symptom{node}, so its cause is outside of the pods: {}", symptom.message);
     let Finding { during, first_at, source, .. } = symptom;
-    Finding { during, first_at, source, ..gap(kind, subject, message, fix) }
+    Finding { during, first_at, source, ..gap(kind, subject, message, run.word(fix)) }
 }
 
 /// Returns the gap for a careful repair that has failed, and has ended the run.
@@ -121,33 +125,43 @@ pub(crate) fn unrepaired(step: Finding, incident: &Incident) -> Finding {
 
 fn undecided(run: &Run<'_>, CheckResult { status, evidence }: &CheckResult) -> Found {
     let source = Cause::Check { check: status.name.clone() };
-    if evidence.is_node_busy {
+    if evidence.is_node_busy || evidence.disturbance.is_some() {
         let message = describe_for_test(run, evidence).unwrap_or_else(|| status.message.clone());
-        return Found::new(excuse(Finding { message, source, ..Finding::default() }), Rank::Check);
+        let finding = match &evidence.disturbance {
+            Some(cause) => {
+                let message = format!("{cause}, so this proves nothing: {message}");
+                Finding {
+                    source,
+                    ..gap(FindingKind::Incomplete, "disturbed", message, run.word(advice::for_disturbance()))
+                }
+            }
+            None => excuse(Finding { message, source, ..Finding::default() }, run.author()),
+        };
+        return Found::new(finding, Rank::Check);
     }
     if let Some(leak) = &evidence.leak {
-        let fix = leak.next_step.map(|step| advice::for_open_leak(step, leak.resource.as_ref(), run.reader));
-        let fix = fix.as_deref().unwrap_or(advice::OPEN_LEAK);
+        let fix = leak.next_step.map(|step| advice::for_open_leak(step, leak.resource.as_ref(), run.plan));
+        let fix = fix.unwrap_or_else(|| run.word(advice::for_short_search()));
         let finding = gap(FindingKind::Undecided, &status.name, status.message.clone(), fix);
         return Found { finding: Finding { source, ..finding }, rank: Rank::Check, role: Role::OpenLeak };
     }
     let is_latency = evidence.metric_name().figure() == Some(RequestFigure::Latency) && evidence.release.is_none();
-    let (message, fix) = if !run.is_test() {
-        (format!("check {} is inconclusive: {}", status.name, status.message), advice::UNDECIDED)
+    let (message, fix): (String, Advice) = if !run.is_test() {
+        (format!("check {} is inconclusive: {}", status.name, status.message), advice::UNDECIDED.into())
     } else if evidence.mean.is_some() && evidence.value.is_none() {
-        ("the test has no baseline yet".into(), "nothing, because this test starts one")
+        ("the test has no baseline yet".into(), "nothing, because this test starts one".into())
     } else if is_latency {
-        ("too few requests have ended to decide about their latency".into(), advice::UNDECIDED_TEST)
+        ("too few requests have ended to decide about their latency".into(), advice::for_too_few_samples())
     } else {
-        (status.message.clone(), advice::UNDECIDED_TEST)
+        (status.message.clone(), advice::for_too_few_samples())
     };
-    Found::new(Finding { source, ..gap(FindingKind::Undecided, &status.name, message, fix) }, Rank::Check)
+    Found::new(Finding { source, ..gap(FindingKind::Undecided, &status.name, message, run.word(fix)) }, Rank::Check)
 }
 
 /// Returns the fix for the check of a `podLeaks` monitor in a handwritten run, if that check is inconclusive.
 pub fn describe_next_step(check: &CheckResult) -> Option<String> {
     let leak = check.evidence.leak.as_ref()?;
-    Some(advice::for_open_leak(leak.next_step?, leak.resource.as_ref(), crate::Reader::Run))
+    Some(advice::for_open_leak(leak.next_step?, leak.resource.as_ref(), None))
 }
 
 fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
@@ -158,15 +172,22 @@ fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
         found.push(Finding {
             during: Some(residue.step.clone()),
             first_at: Some(residue.since),
-            ..gap(FindingKind::Unproven, &subject, residue.message.clone(), advice::UNPROVEN)
+            ..gap(FindingKind::Unproven, &subject, residue.message.clone(), run.word(advice::for_unproven_residue()))
         });
     }
-    for missing in check.evidence.leak.iter().flat_map(|leak| &leak.unmeasured) {
+    let unmeasured = check.evidence.leak.iter().flat_map(|leak| &leak.unmeasured);
+    // What the user of a test has excluded is no gap.
+    for missing in unmeasured.filter(|it| !(run.is_test() && it.cause == GapCause::Unwanted)) {
         let part = format!("leaks of {} (because {})", missing.resource.noun(), missing.reason);
         found.push(Finding { fix: advice::for_unmeasured(missing).into(), ..words::not_tested(&part) });
     }
     for clause in check.evidence.leak.iter().flat_map(|leak| &leak.gaps) {
-        found.push(gap(FindingKind::NotTested, &check.status.name, clause.clone(), advice::UNJUDGED_RESOURCE));
+        found.push(gap(
+            FindingKind::NotTested,
+            &check.status.name,
+            clause.clone(),
+            run.word(advice::for_unjudged_resource()),
+        ));
     }
     found.into_iter().map(|it| Found::new(Finding { source: source.clone(), ..it }, Rank::Check)).collect()
 }
@@ -176,7 +197,8 @@ fn shortfalls(run: &Run<'_>) -> Vec<Found> {
     let mut groups: Vec<Vec<&FaultResult>> = Vec::new();
     // The table of a test says that the service calls nothing, and the gap of an outage names its dependency.
     let is_named = |it: &FaultResult| run.is_test() && has_no_peers(it) || it.outage.is_some();
-    let is_gap = |result: &&FaultResult| result.shortfall.is_some() && !is_named(result);
+    let is_gap =
+        |result: &&FaultResult| result.shortfall.is_some() && result.uncertainty.is_none() && !is_named(result);
     for result in run.incidents.faults.iter().filter(is_gap) {
         let is_same = |it: &FaultResult| {
             if has_no_peers(it) {
@@ -199,7 +221,11 @@ fn shortfalls(run: &Run<'_>) -> Vec<Found> {
             gap(FindingKind::NotTested, "peers", message, advice::NO_PEERS)
         } else if run.is_test() {
             let message = format!("{faults} had too little effect: {}", first.shortfall.as_deref().unwrap_or_default());
-            let fix = if first.fault.peers.is_some() { advice::NO_EFFECT } else { advice::SHORTFALL };
+            let fix = if first.fault.peers.is_some() {
+                run.word(advice::for_unused_dependency())
+            } else {
+                advice::SHORTFALL.into()
+            };
             gap(FindingKind::NotTested, &format!("fault/{}", first.fault.step), message, fix)
         } else {
             let (cycles, reason) = (counted(run.summary.cycles.completed.into(), "cycle"), first.shortfall.as_deref());
@@ -215,9 +241,10 @@ fn shortfalls(run: &Run<'_>) -> Vec<Found> {
     groups.iter().map(describe).collect()
 }
 
-fn has_no_peers(result: &FaultResult) -> bool {
-    use FaultBehavior::{DeadConnections, Reset, Stall};
+pub(crate) fn has_no_peers(result: &FaultResult) -> bool {
+    use ExperimentKind::{DeadConnections, Reset, Stall};
     matches!(result.fault.behavior, Some(Stall | Reset | DeadConnections))
+        && result.uncertainty.is_none()
         && result.fault.peers.is_none()
         && result.shortfalls == result.times
 }
@@ -227,12 +254,18 @@ fn rejected_requests(run: &Run<'_>) -> Option<Found> {
     let all = run.summary.loads.iter().flat_map(|load| &load.by_name);
     let rejected = all.filter(|(name, it)| {
         let successes = it.figures.requests.saturating_sub(it.figures.failures);
-        it.client_errors > 0 && it.client_errors >= successes && ![OTHER, SCRIPT].contains(&name.as_str())
+        // A handwritten load names the requests that are redirected in its own note.
+        let rejected = it.client_errors.saturating_add(if run.is_test() { it.redirects } else { 0 });
+        rejected > 0 && rejected >= successes && ![OTHER, SCRIPT].contains(&name.as_str())
     });
     let names: Vec<&str> = rejected.map(|(name, _)| name.as_str()).take(MAX_NAMES).collect();
-    if names.is_empty() || !run.is_judged() {
+    if names.is_empty() || !run.is_judged() || run.incidents.ending.is_some() {
         return None;
     }
-    let message = format!("the requests {} only ever got a 4xx", names.join(", "));
-    Some(Found::new(gap(FindingKind::NotTested, "requests", message, advice::REJECTED), Rank::Check))
+    let responses = if run.is_test() { "a redirect or a 4xx" } else { "a 4xx" };
+    let message = format!("the requests {} only ever got {responses}", names.join(", "));
+    Some(Found::new(
+        gap(FindingKind::NotTested, "requests", message, run.word(advice::for_rejected_requests())),
+        Rank::Check,
+    ))
 }

@@ -7,7 +7,8 @@ use soak_api::{
     Reason,
     checkpoint::{Cause, Failure, Outcome, OutputValue, SectionKind, TimeRange},
     findings::{
-        Dependency, Diagnosis, Fault, FaultResult, Incident, IncidentKind, Incidents, Outage, Restart, RestartCause,
+        Dependency, Diagnosis, ExperimentResult, Fault, FaultResult, Incident, IncidentKind, Incidents, Restart,
+        RestartCause,
     },
     records::{AlertRecord, CycleRecord, PhaseRecord, StepRecord},
     spec::{
@@ -50,9 +51,11 @@ pub fn add_section(incidents: &mut Incidents, record: &CycleRecord) {
 
 /// Adds only the faults of a section, and the dependencies that they have found.
 pub fn add_faults(incidents: &mut Incidents, record: &CycleRecord) {
-    for (phase, step) in steps(record).filter(|(_, step)| step.fault().is_some()) {
+    for (phase, step) in
+        steps(record).filter(|(_, step)| step.fault().is_some() || step.experiment().uncertainty.is_some())
+    {
         add_fault(&mut incidents.faults, record, phase, step);
-        for new in Dependency::read(&step.outputs) {
+        for new in step.experiment().dependencies.iter().cloned() {
             let has_room = incidents.dependencies.len() < MAX_DEPENDENCIES;
             match incidents.dependencies.iter_mut().find(|known| known.name == new.name) {
                 Some(known) => known.connections = known.connections.max(new.connections),
@@ -63,15 +66,10 @@ pub fn add_faults(incidents: &mut Incidents, record: &CycleRecord) {
     }
 }
 
-/// Limits the name of a dependency. Any pod can write the outputs of its step.
+/// Limits the name of a dependency.
 fn shorten(mut dependency: Dependency) -> Dependency {
     dependency.name = text::cut(&dependency.name, MAX_NAME);
     dependency
-}
-
-/// Returns the fault of a step. Its name stands for its behavior until the engine sets that from the spec.
-pub(crate) fn fault(phase: &str, step: &str) -> Fault {
-    Fault { phase: phase.into(), step: step.into(), behavior: step.parse().ok(), peers: None }
 }
 
 fn steps(record: &CycleRecord) -> impl Iterator<Item = (&PhaseRecord, &StepRecord)> {
@@ -82,32 +80,32 @@ fn path((phase, step): (&PhaseRecord, &StepRecord)) -> String {
     format!("{}/{}", phase.name, step.name)
 }
 
-fn text_output(step: &StepRecord, name: &str) -> Option<String> {
-    if let OutputValue::Text(value) = step.outputs.get(name)? { Some(text::cut(value, text::MESSAGE)) } else { None }
-}
-
 fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseRecord, step: &StepRecord) {
+    let ExperimentResult { kind, effect, recovery, dependencies, uncertainty, .. } = step.experiment();
     let result = match all.iter().position(|it| it.fault.phase == phase.name && it.fault.step == step.name) {
         Some(index) => &mut all[index],
         None if all.len() < MAX_FAULTS => {
-            all.push_mut(FaultResult { fault: fault(&phase.name, &step.name), ..FaultResult::default() })
+            let fault = Fault { phase: phase.name.clone(), step: step.name.clone(), behavior: *kind, peers: None };
+            all.push_mut(FaultResult { fault, uncertainty: uncertainty.clone(), ..FaultResult::default() })
         }
         None => return,
     };
-    result.times = result.times.saturating_add(1);
-    result.fault.peers = result.fault.peers.take().or_else(|| text_output(step, InjectStep::PEERS));
-    if let Some(outage) = Outage::read(&step.outputs).filter(|_| result.outage.is_none()) {
+    if uncertainty.is_some() {
+        return;
+    }
+    let cut = |text: &Option<String>| text.as_deref().map(|text| text::cut(text, text::MESSAGE));
+    (result.times, result.uncertainty) = (result.times.saturating_add(1), None);
+    result.fault.peers = result.fault.peers.take().or_else(|| cut(&effect.peers));
+    if effect.outage.is_some() && result.outage.is_none() {
         // A dependency that the pods call rarely can have no traffic before its outage.
         let named = result.fault.peers.clone().map(|name| Dependency { name, ..Dependency::default() });
-        result.dependency = Dependency::read(&step.outputs).into_iter().next().or(named).map(shorten);
-        result.outage = Some(outage);
+        result.dependency = dependencies.first().cloned().or(named).map(shorten);
+        result.outage.clone_from(&effect.outage);
     }
-    if let Some(OutputValue::Integer(count)) = step.outputs.get(InjectStep::HUNG_CONNECTIONS) {
-        result.hung_connections = result.hung_connections.max(Some(count.unsigned_abs()));
-    }
-    if let Some(shortfall) = text_output(step, InjectStep::SHORTFALL) {
-        (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), Some(shortfall));
-    } else if let Some(seconds) = step.outputs.get(InjectStep::LOAD_RECOVERY).and_then(OutputValue::as_number) {
+    result.hung_connections = result.hung_connections.max(effect.hung_connections);
+    if effect.shortfall.is_some() {
+        (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), cut(&effect.shortfall));
+    } else if let Some(seconds) = recovery.seconds {
         result.slowest_recovery_seconds = Some(result.slowest_recovery_seconds.unwrap_or(0.0).max(seconds));
     }
     for load in &record.loads {
@@ -196,9 +194,8 @@ impl<'a> Section<'a> {
         let record = self.record;
         let failed: Vec<_> = steps(record).filter(|(_, step)| step.outcome == Some(Outcome::Failed)).collect();
         for &(phase, step) in &failed {
-            let has_symptom =
-                step.reason == Reason::NotRecovered && step.outputs.contains_key(InjectStep::LOAD_SYMPTOM);
-            let diagnosis = Diagnosis::read(&step.outputs);
+            let has_symptom = step.reason == Reason::NotRecovered && step.experiment().recovery.symptom.is_some();
+            let diagnosis = step.experiment().diagnosis;
             let is_undecided = !has_symptom || diagnosis == Some(Diagnosis::Open);
             if is_undecided && record.finished_at.is_none() || diagnosis == Some(Diagnosis::Control) {
                 continue;
@@ -223,7 +220,7 @@ impl<'a> Section<'a> {
                     time,
                     if unready > Some(0.0) { Restart::BACK_OFF } else { TimeDelta::zero() },
                 ),
-                is_node_busy: step.outputs.get(InjectStep::BUSY_NODE) == Some(&OutputValue::Bool(true)),
+                is_node_busy: step.experiment().recovery.is_node_busy,
                 diagnosis: diagnosis.filter(|it| *it != Diagnosis::Open),
                 fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
                 ..Incident::default()

@@ -3,7 +3,8 @@
 //! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
 //! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
 //! `rules` has the errors and warnings that fail no check, and [`dependencies`] the table of the outages.
-//! `reader` words the advice for the author of the run. [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
+//! `evidence` has the gaps for the parts of a test that prove nothing, and `reader` the ways to allow a finding.
+//! [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
 //!
 //! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
 
@@ -12,6 +13,7 @@ mod causes;
 mod checks;
 pub mod circumstances;
 pub mod dependencies;
+mod evidence;
 mod gaps;
 mod incidents;
 mod older;
@@ -27,19 +29,23 @@ mod tests;
 
 use std::borrow::Cow;
 
-use reader::{Allow, Reader};
+use reader::Allow;
 use rules::Level;
 use soak_api::{
     MetricName, Reason,
+    advice::{Advice, Author},
     checkpoint::{Cause, Resource, RunPhase, TimeRange},
     findings::{Fault, Finding, FindingKind, Incidents, RestartCause},
     records::{Blame, BlameReader, CycleHistory, CycleRecord, LoadRecord, MonitorRecord, SummaryRecord},
+    status::test_plan::{PartKind, TestPlan},
+    stored::experiments::kind_of_name,
     text,
 };
 
-pub use advice::{REPEAT, describe_fix};
+pub use advice::{describe_fix, repeat_without_cause};
 pub use gaps::{describe_next_step, excuse, find_missing_parts};
 pub use incidents::{add_faults, add_section};
+pub use reader::without_signals;
 pub use rules::is_of_rule;
 
 /// Maximum number of findings and gaps.
@@ -62,21 +68,27 @@ pub fn find(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> 
     let mut all: Vec<Found> = sections::find(&run).chain(checks::find(&run)).chain(from_spec).collect();
     all.extend(rules::find(&run, Level::Error).into_iter().map(|finding| Found::new(finding, Rank::Cycle)));
     all.extend(gaps::find(&run));
+    all.extend(evidence::gaps(&run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     all.extend(explain_ending(&run, &all));
     if run.is_test() {
         gaps::simplify(&run, &mut all);
+        evidence::turn_errors_into_gaps(&run, &mut all);
     }
     all.sort_by_key(|found| {
         let Finding { kind, first_at, .. } = found.finding;
-        if kind.is_gap() { (Some(kind), Rank::Check, None) } else { (None, found.rank, first_at) }
+        if kind.is_gap() {
+            (Some((found.rank != Rank::Preparation, kind)), Rank::Check, None)
+        } else {
+            (None, found.rank, first_at)
+        }
     });
-    causes::fold(all).into_iter().take(MAX_FINDINGS).map(|finding| finish(finding, run.reader)).collect()
+    causes::fold(&run, all).into_iter().take(MAX_FINDINGS).map(|finding| finish(finding, &run)).collect()
 }
 
 /// Returns the warnings of a run, which don't change its verdict. The arguments are those of [`find`].
 pub fn find_warnings(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<Finding> {
     let run = Run::new(summary, sections);
-    rules::find(&run, Level::Warning).into_iter().map(|warning| finish(warning, run.reader)).collect()
+    rules::find(&run, Level::Warning).into_iter().map(|warning| finish(warning, &run)).collect()
 }
 
 /// Data from which the findings of a run are derived.
@@ -85,7 +97,8 @@ struct Run<'a> {
     sections: &'a [&'a CycleRecord],
     incidents: Cow<'a, Incidents>,
     history: Cow<'a, CycleHistory>,
-    reader: Reader<'a>,
+    /// Plan of the run, if it is a test.
+    plan: Option<&'a TestPlan>,
 }
 
 impl<'a> Run<'a> {
@@ -95,12 +108,21 @@ impl<'a> Run<'a> {
             sections,
             incidents: older::incidents(summary, sections),
             history: older::history(summary, sections),
-            reader: Reader::of(summary),
+            plan: summary.test.as_deref(),
         }
     }
 
     const fn is_test(&self) -> bool {
-        self.reader.test().is_some()
+        self.plan.is_some()
+    }
+
+    const fn author(&self) -> Author {
+        TestPlan::author(self.plan)
+    }
+
+    /// Returns advice in the words of the author.
+    fn word(&self, advice: impl Into<Advice>) -> String {
+        advice.into().word(self.author())
     }
 
     /// Returns whether the run has loads, but none of their requests has ended.
@@ -110,12 +132,12 @@ impl<'a> Run<'a> {
     }
 
     fn allow(&self, allow: Option<&Allow>) -> Option<String> {
-        self.reader.describe(allow?)
+        allow?.word(self.plan)
     }
 
     /// Returns the name under which the reader knows a phase.
     fn name_phase<'n>(&self, phase: &'n str) -> &'n str {
-        if self.is_test() { parts::name_of_phase(phase) } else { phase }
+        self.plan.map_or(phase, |plan| plan.part_of_phase(phase).name())
     }
 
     /// Returns whether the checks have their last results. Before that, only some failures are certain.
@@ -147,7 +169,11 @@ impl<'a> Run<'a> {
         known.map_or_else(
             || {
                 let (phase, step) = path.split_once('/').unwrap_or(("", path));
-                incidents::fault(phase, step)
+                let behavior = match self.plan.map(|plan| plan.part_of_step(phase, step)) {
+                    Some(PartKind::Experiment(kind)) => Some(kind),
+                    _ => kind_of_name(step),
+                };
+                Fault { phase: phase.into(), step: step.into(), behavior, peers: None }
             },
             |result| result.fault.clone(),
         )
@@ -203,6 +229,9 @@ impl Found {
 
 /// Returns the finding or the gap for an end that nothing else explains, such as that of a load with `stopAtFailureRate`.
 fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
+    if let Some(gap) = evidence::explain_ending(run) {
+        return Some(Found::new(gap, Rank::Preparation));
+    }
     let verdict = &run.summary.verdict;
     let has = |is_wanted: fn(FindingKind) -> bool| others.iter().any(|found| is_wanted(found.finding.kind));
     let is_system = verdict.blame(run.summary.cycles.completed, BlameReader::Report) == Some(Blame::System);
@@ -225,18 +254,17 @@ fn explain_ending(run: &Run<'_>, others: &[Found]) -> Option<Found> {
         id: words::id(kind, &words::name_source(&verdict.cause)),
         kind,
         message: alert.map_or(&verdict.message, |alert| &alert.cause).clone(),
-        fix: if kind.is_gap() { REPEAT.into() } else { advice::for_reason(&verdict.reason) },
+        fix: if kind.is_gap() { run.word(repeat_without_cause()) } else { advice::for_reason(&verdict.reason) },
         source: verdict.cause.clone(),
         ..Finding::default()
     };
     Some(Found::new(finding, if verdict.reason == Reason::LoadFailed { Rank::Cycle } else { Rank::Check }))
 }
 
-/// Words a finding for its reader, limits its size, and puts each text on one line.
-fn finish(mut finding: Finding, reader: Reader<'_>) -> Finding {
-    finding.fix = reader.translate(&finding.fix);
-    if finding.kind.is_gap() {
-        finding.message = reader.translate(&finding.message);
+/// Adds the command that repeats a finding, limits its size, and puts each text on one line.
+fn finish(mut finding: Finding, run: &Run<'_>) -> Finding {
+    if finding.repeat.is_none() {
+        finding.repeat = parts::find_cheapest(run, &finding).and_then(|kind| parts::repeat(run, kind));
     }
     finding.details.truncate(MAX_DETAILS);
     for part in [&mut finding.message, &mut finding.fix].into_iter().chain(&mut finding.details) {

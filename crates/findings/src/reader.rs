@@ -1,40 +1,18 @@
-//! Advice in the terms of its reader, who has the options of a command, the fields of `spec.test`, or a whole spec.
+//! Ways to allow a finding, in the terms of its reader, who has the options of a command, the fields of `spec.test`, or a whole spec.
 
-use crate::parts::{OUTAGE, name_of_step};
-use soak_api::{findings::Fault, records::SummaryRecord, spec::test::name_fields, status::test_plan::TestPlan};
-
-/// Number of the faults that `all` stands for, without the outage.
-const OTHER_FAULTS: usize = 9;
-/// Words that the engine and the inspector write for a run, and those that the user of a test knows.
-const WORDS: [(&str, &str); 12] = [
-    ("repeat the run", "repeat the test"),
-    ("monitor ", "the watch of the "),
-    ("could not be evaluated", "had no data"),
-    ("set forceCollections: false", "use --no-signals"),
-    ("podLeaks.forceCollections: false", "--no-signals"),
-    ("forceCollections is false", "the test has --no-signals"),
-    ("load users: ", ""),
-    ("load users", "the load"),
-    ("the phase", "the period"),
-    ("other phases", "other periods"),
-    ("that phase", "that period"),
-    ("in a phase", "in a period"),
-];
-
-/// Author of a run.
-#[derive(Clone, Copy)]
-pub(crate) enum Reader<'a> {
-    Run,
-    Command(&'a TestPlan),
-    Manifest(&'a TestPlan),
-}
+use soak_api::{
+    advice,
+    advice::{Advice, Author, TestOption},
+    findings::{ExperimentKind, Fault},
+    status::test_plan::{PartKind, TestPlan},
+};
 
 /// Way to allow a finding.
 #[derive(Clone, Debug)]
 pub(crate) enum Allow {
     Fault(Fault),
     SlowRecovery(Fault),
-    /// Growth of a resource with this name.
+    /// Growth of a resource or at a site with this name.
     Growth(String),
     /// Result of a rule with this ID.
     Id(String),
@@ -72,99 +50,73 @@ pub(crate) enum Allow {
     },
 }
 
-impl<'a> Reader<'a> {
-    pub(crate) fn of(summary: &'a SummaryRecord) -> Self {
-        match summary.test.as_deref() {
-            None => Self::Run,
-            Some(plan) if plan.command.is_some() => Self::Command(plan),
-            Some(plan) => Self::Manifest(plan),
+impl Allow {
+    /// Returns the words for the author of a run with a plan, or `None` if they have no way to allow it.
+    pub(crate) fn word(&self, plan: Option<&TestPlan>) -> Option<String> {
+        match plan {
+            Some(own) => Some(self.for_test(own)?.word(TestPlan::author(plan))),
+            None => Some(self.for_run()),
         }
     }
 
-    pub(crate) const fn test(self) -> Option<&'a TestPlan> {
-        match self {
-            Self::Run => None,
-            Self::Command(plan) | Self::Manifest(plan) => Some(plan),
-        }
-    }
-
-    /// Returns a fix or a gap in the words of the reader. Findings can quote a log, which must stay as it is.
-    pub(crate) fn translate(self, text: &str) -> String {
-        let for_test = || WORDS.iter().fold(text.to_owned(), |text, (of_run, of_test)| text.replace(of_run, of_test));
-        match self {
-            Self::Run => text.to_owned(),
-            Self::Command(_) => for_test(),
-            Self::Manifest(_) => name_fields(&for_test()),
-        }
-    }
-
-    /// Returns `None` if the reader has no way to allow it.
-    pub(crate) fn describe(self, allow: &Allow) -> Option<String> {
-        let Some(plan) = self.test() else { return Some(describe_for_run(allow)) };
-        Some(match allow {
-            Allow::Fault(fault) => self.leave_out(plan, fault)?,
-            Allow::SlowRecovery(fault) => {
-                let without = self.leave_out(plan, fault).map_or_default(|option| format!(", or {option}"));
-                self.set("--recovery-timeout", "5m") + &without
+    fn for_test(&self, plan: &TestPlan) -> Option<Advice> {
+        Some(match self {
+            Self::Fault(fault) => leave_out(plan, fault)?,
+            Self::SlowRecovery(fault) => {
+                Advice::join([TestOption::RecoveryTimeout.set("5m")].into_iter().chain(leave_out(plan, fault)), ", or ")
             }
-            Allow::Growth(name) | Allow::Id(name) => self.list("--ignore", &[name]),
-            Allow::Spin => self.list("--ignore", &["cpu"]),
-            Allow::Line { .. } => self.list("--ignore-log", &["PATTERN"]),
-            Allow::Failures { share, .. } => {
-                self.set("--max-failure-rate", &format!("{}%", round_up(100.0 * share).min(99.0)))
+            Self::Growth(name) | Self::Id(name) => TestOption::Ignore.list(&[name]),
+            Self::Spin => TestOption::Ignore.list(&["cpu"]),
+            Self::Line { .. } => TestOption::IgnoreLog.list(&["PATTERN"]),
+            Self::Failures { share, .. } => {
+                TestOption::MaxFailureRate.set(format!("{}%", round_up(100.0 * share).min(99.0)))
             }
-            Allow::Latency { seconds, .. } if *seconds < 1.0 => {
-                self.set("--max-latency", &format!("{}ms", round_up(1e3 * seconds).ceil()))
+            Self::Latency { seconds, .. } if *seconds < 1.0 => {
+                TestOption::MaxLatency.set(format!("{}ms", round_up(1e3 * seconds).ceil()))
             }
-            Allow::Latency { seconds, .. } => self.set("--max-latency", &format!("{}s", round_up(*seconds))),
-            Allow::Operation => self.list("--accept", &["OPERATION"]),
-            Allow::Usage { check } => self.list("--accept", &[check]),
-            Allow::Baseline { .. } => "remove spec.criteria.baseline".into(),
-            Allow::Check { .. } | Allow::Alert { .. } | Allow::Step { .. } => return None,
+            Self::Latency { seconds, .. } => TestOption::MaxLatency.set(format!("{}s", round_up(*seconds))),
+            Self::Operation => TestOption::Accept.list(&["OPERATION"]),
+            Self::Usage { check } => TestOption::Accept.list(&[check]),
+            Self::Baseline { .. } => "remove spec.criteria.baseline".into(),
+            Self::Check { .. } | Self::Alert { .. } | Self::Step { .. } => return None,
         })
     }
 
-    fn leave_out(self, plan: &TestPlan, fault: &Fault) -> Option<String> {
-        let part = name_of_step(&fault.phase, &fault.step);
-        let own = if plan.faults.iter().any(|name| name == part) { part } else { &fault.step };
-        if plan.faults.iter().filter(|name| *name != OUTAGE).count() == OTHER_FAULTS {
-            return Some(self.list("--faults", &["all", &format!("-{own}")]));
-        }
-        let others: Vec<&str> = plan.faults.iter().map(String::as_str).filter(|name| *name != own).collect();
-        (!others.is_empty()).then(|| self.list("--faults", &others))
-    }
-
-    fn set(self, option: &str, value: &str) -> String {
+    fn for_run(&self) -> String {
         match self {
-            Self::Manifest(_) => format!("{}: {value}", name_fields(option)),
-            Self::Run | Self::Command(_) => format!("{option} {value}"),
-        }
-    }
-
-    fn list(self, option: &str, items: &[&str]) -> String {
-        match self {
-            Self::Manifest(_) => self.set(option, &format!("[{}]", items.join(", "))),
-            Self::Run | Self::Command(_) => self.set(option, &items.join(",")),
+            Self::Fault(fault) => format!("remove the step {}", fault.path()),
+            Self::SlowRecovery(fault) => format!("raise recovery.timeout of the step {}", fault.path()),
+            Self::Growth(resource) => format!("add {resource} to podLeaks.ignore"),
+            Self::Id(id) => format!("add {id} to criteria.ignore"),
+            Self::Spin => "remove the step that pauses the loads".into(),
+            Self::Line { monitor } => format!("add a pattern to podLogs.ignore of the monitor {monitor}"),
+            Self::Operation => "name the operation in criteria.release.accept".into(),
+            Self::Failures { check, .. }
+            | Self::Latency { check, .. }
+            | Self::Usage { check }
+            | Self::Baseline { check }
+            | Self::Check { check } => {
+                format!("raise the threshold of the check {check}")
+            }
+            Self::Alert { monitor, alert } => format!("give the alert {monitor}/{alert} the policy Record"),
+            Self::Step { phase, step } => format!("set continueOnFailure on the step {phase}/{step}"),
         }
     }
 }
 
-fn describe_for_run(allow: &Allow) -> String {
-    match allow {
-        Allow::Fault(fault) => format!("remove the step {}", fault.path()),
-        Allow::SlowRecovery(fault) => format!("raise recovery.timeout of the step {}", fault.path()),
-        Allow::Growth(resource) => format!("add {resource} to podLeaks.ignore"),
-        Allow::Id(id) => format!("add {id} to criteria.ignore"),
-        Allow::Spin => "remove the step that pauses the loads".into(),
-        Allow::Line { monitor } => format!("add a pattern to podLogs.ignore of the monitor {monitor}"),
-        Allow::Operation => "name the operation in criteria.release.accept".into(),
-        Allow::Failures { check, .. }
-        | Allow::Latency { check, .. }
-        | Allow::Usage { check }
-        | Allow::Baseline { check }
-        | Allow::Check { check } => format!("raise the threshold of the check {check}"),
-        Allow::Alert { monitor, alert } => format!("give the alert {monitor}/{alert} the policy Record"),
-        Allow::Step { phase, step } => format!("set continueOnFailure on the step {phase}/{step}"),
+fn leave_out(plan: &TestPlan, fault: &Fault) -> Option<Advice> {
+    let kind = plan.part_of_step(&fault.phase, &fault.step);
+    let kind = if kind == PartKind::SecondBurst { PartKind::Experiment(ExperimentKind::Burst) } else { kind };
+    let others = &plan.part(kind)?.without;
+    (!others.is_empty()).then(|| TestOption::Faults.list(others))
+}
+
+/// Returns the way in which an author keeps the inspector from sending signals.
+pub fn without_signals(author: Author) -> Advice {
+    match author {
+        Author::Run => advice!["podLeaks.forceCollections: false"],
+        Author::Command => TestOption::NoSignals.into(),
+        Author::Manifest => TestOption::NoSignals.set(true),
     }
 }
 
@@ -177,57 +129,39 @@ fn round_up(value: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use soak_api::status::test_plan::PlannedPart;
 
     fn all_ways() -> Vec<Allow> {
-        let (fault, name) = (crate::incidents::fault("faults", "stall"), || "cpu".to_owned());
+        let (fault, check) = (Fault { phase: "faults".into(), step: "a".into(), ..Fault::default() }, String::new);
         vec![
             Allow::Fault(fault.clone()),
             Allow::SlowRecovery(fault),
             Allow::Growth("heap".into()),
             Allow::Spin,
-            Allow::Line { monitor: name() },
-            Allow::Failures { check: name(), share: 0.001_8 },
-            Allow::Latency { check: name(), seconds: 0.72 },
-            Allow::Latency { check: name(), seconds: 10.0 },
+            Allow::Line { monitor: "logs".into() },
+            Allow::Failures { check: check(), share: 0.0013 },
+            Allow::Latency { check: check(), seconds: 0.73 },
+            Allow::Latency { check: check(), seconds: 10.0 },
             Allow::Operation,
-            Allow::Usage { check: name() },
-            Allow::Baseline { check: name() },
-            Allow::Id("growing-queue/audit:80".into()),
-            Allow::Check { check: name() },
-            Allow::Alert { monitor: name(), alert: name() },
-            Allow::Step { phase: name(), step: name() },
+            Allow::Baseline { check: check() },
+            Allow::Check { check: check() },
         ]
     }
 
     #[test]
     fn each_way_to_allow_is_one_that_its_reader_has() {
-        let plan = TestPlan { faults: ["stall", "kill"].map(String::from).into(), ..TestPlan::default() };
-        let describe = |reader: Reader<'_>| all_ways().iter().filter_map(|it| reader.describe(it)).collect::<Vec<_>>();
-        let options = describe(Reader::Command(&plan));
+        let stall = PlannedPart::new(PartKind::Experiment(ExperimentKind::Stall), vec!["faults/a".into()]);
+        let manifest =
+            TestPlan { parts: vec![PlannedPart { without: vec!["kill".into()], ..stall }], ..TestPlan::default() };
+        let command = TestPlan { command: Some("kubectl soak test".into()), ..manifest.clone() };
+        let describe = |plan: Option<&TestPlan>| all_ways().iter().filter_map(|it| it.word(plan)).collect::<Vec<_>>();
+        let options = describe(Some(&command));
         assert_eq!(options[..2], ["--faults kill", "--recovery-timeout 5m, or --faults kill"]);
         assert_eq!(options[5..8], ["--max-failure-rate 0.2%", "--max-latency 800ms", "--max-latency 20s"]);
-        // Only the options that the command has are replaced with fields.
-        let fields = describe(Reader::Manifest(&plan));
+        let fields = describe(Some(&manifest));
         assert!(fields.iter().all(|it| it.contains("spec.") && !it.contains("--")), "{fields:?}");
         assert_eq!(fields[2], "spec.test.ignore: [heap]");
-        let of_run = describe(Reader::Run);
+        let of_run = describe(None);
         assert!(of_run.len() == all_ways().len() && of_run.iter().all(|it| !it.contains("--")), "{of_run:?}");
-    }
-
-    #[test]
-    fn each_option_in_fix_of_any_finding_or_gap_exists() {
-        // All fixes are in these files.
-        let sources = [include_str!("advice.rs"), include_str!("gaps.rs"), include_str!("parts/describe.rs")];
-        let sources_and_words = sources.into_iter().chain(WORDS.map(|(_, of_test)| of_test));
-        let mut count = 0;
-        for word in sources_and_words
-            .flat_map(|text| text.split([' ', '"', ',', ';', ')']))
-            .filter(|word| word.starts_with("--"))
-        {
-            let is_of_other_program = ["--failed", "--max-old-space-size"].contains(&word);
-            assert!(is_of_other_program || name_fields(word).starts_with("spec.test."), "{word}");
-            count += 1;
-        }
-        assert!(count > 10, "{count}");
     }
 }

@@ -3,13 +3,13 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps, parts, rules,
+    Found, Rank, Role, Run, advice, circumstances, gaps, rules,
     words::{self, count, counted, quote},
 };
 use soak_api::{
     Reason,
     checkpoint::{Cause, SectionKind},
-    findings::{Diagnosis, Fault, FaultBehavior, Finding, FindingKind, Incident, IncidentKind, RestartCause},
+    findings::{Diagnosis, ExperimentKind, Fault, Finding, FindingKind, Incident, IncidentKind, RestartCause},
     records::{FaultCounts, MatchedLine},
     stored::without_advice,
 };
@@ -35,7 +35,7 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         IncidentKind::NoRecovery => {
             // The rank of a dependency can differ in the next run.
             let name = |fault: &Fault| match (fault.behavior, &fault.peers) {
-                (Some(FaultBehavior::Outage), Some(peers)) => format!("outage/{peers}"),
+                (Some(ExperimentKind::Outage), Some(peers)) => format!("outage/{peers}"),
                 _ => fault.step.clone(),
             };
             let subject = fault.as_ref().map_or(source, name);
@@ -65,10 +65,11 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         details,
         fix: advice.fix,
         skip: run.allow(advice.allow.as_ref()),
+        repeat: None,
         source: incident.source.clone(),
     };
     match incident.diagnosis {
-        Some(Diagnosis::Outside) => return Found::new(gaps::outside_cause(finding, incident), Rank::Check),
+        Some(Diagnosis::Outside) => return Found::new(gaps::outside_cause(run, finding, incident), Rank::Check),
         Some(Diagnosis::Unrepaired) => return Found::new(gaps::unrepaired(finding, incident), Rank::Check),
         _ if run.is_test() && incident.section == SectionKind::Setup => {
             let kind = FindingKind::Incomplete;
@@ -79,7 +80,7 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
     if incident.is_node_busy {
         // A back-off after these kills is part of the gap, but the engine alone excuses the requests of a check.
         let role = if let Role::Restart(cause, _) = role { Role::Restart(cause, Vec::new()) } else { Role::None };
-        return Found { finding: gaps::excuse(finding), rank: Rank::Check, role };
+        return Found { finding: gaps::excuse(finding, run.author()), rank: Rank::Check, role };
     }
     Found { finding, rank: rank(run, incident), role: incident.follows.map_or(role, Role::After) }
 }
@@ -136,7 +137,7 @@ fn describe_restart(run: &Run<'_>, incident: &Incident, cause: RestartCause) -> 
     };
     let fault = match incident.fault.as_deref().map(|path| run.fault(path)) {
         Some(fault)
-            if cause == RestartCause::LivenessProbe && fault.behavior == Some(FaultBehavior::DeadConnections) =>
+            if cause == RestartCause::LivenessProbe && fault.behavior == Some(ExperimentKind::DeadConnections) =>
         {
             format!(", because requests hung on {} without a timeout", words::title(&fault))
         }
@@ -191,7 +192,9 @@ fn describe_alert(run: &Run<'_>, incident: &Incident) -> String {
 fn describe_step(run: &Run<'_>, incident: &Incident) -> String {
     let subject = match (&incident.source, incident.section) {
         (_, SectionKind::Setup) if run.is_test() => "the start of the test".into(),
-        (Cause::Step { phase, step }, _) if run.is_test() => format!("the part {}", parts::name_of_step(phase, step)),
+        (Cause::Step { phase, step }, _) if let Some(plan) = run.plan => {
+            format!("the part {}", plan.part_of_step(phase, step).name())
+        }
         (Cause::Step { phase, step }, _) => format!("step {phase}/{step}"),
         (_, SectionKind::Cycle) => "the run".into(),
         (_, SectionKind::Setup) => "the setup".into(),

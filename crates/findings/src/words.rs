@@ -2,7 +2,7 @@
 
 use soak_api::{
     checkpoint::Cause,
-    findings::{Fault, FaultBehavior, Finding, FindingKind},
+    findings::{ExperimentKind, Fault, Finding, FindingKind},
     format,
     records::{MatchedLine, MonitorRecord},
     text,
@@ -79,15 +79,18 @@ pub(crate) fn describe_line(line: &MatchedLine, monitor: Option<&MonitorRecord>)
 pub fn title(fault: &Fault) -> String {
     let peers = peers(fault);
     match fault.behavior {
-        Some(FaultBehavior::Stall) => format!("a stall of {peers}"),
-        Some(FaultBehavior::Reset) => format!("a reset of the connections to {peers}"),
-        Some(FaultBehavior::DeadConnections) => format!("dead connections to {peers}"),
-        Some(FaultBehavior::Outage) => format!("an outage of {peers}"),
-        Some(FaultBehavior::Abort) => "clients that abort".into(),
-        Some(FaultBehavior::ConnectAndClose) => "clients that connect and close".into(),
-        Some(FaultBehavior::Burst) => "a burst of requests".into(),
-        Some(FaultBehavior::UnknownPaths) => "requests for unknown paths".into(),
-        None => format!("the fault {}", fault.step),
+        Some(ExperimentKind::Stall) => format!("a stall of {peers}"),
+        Some(ExperimentKind::Reset) => format!("a reset of the connections to {peers}"),
+        Some(ExperimentKind::DeadConnections) => format!("dead connections to {peers}"),
+        Some(ExperimentKind::Outage) => format!("an outage of {peers}"),
+        Some(ExperimentKind::Abort) => "clients that abort".into(),
+        Some(ExperimentKind::ConnectAndClose) => "clients that connect and close".into(),
+        Some(ExperimentKind::Burst) => "a burst of requests".into(),
+        Some(ExperimentKind::UnknownPaths) => "requests for unknown paths".into(),
+        Some(ExperimentKind::BadNetwork) => format!("a bad network to {peers}"),
+        Some(ExperimentKind::Restart | ExperimentKind::Kill | ExperimentKind::Lifecycle) | None => {
+            format!("the fault {}", fault.step)
+        }
     }
 }
 
@@ -135,9 +138,8 @@ pub(crate) fn name_source(source: &Cause) -> String {
 
 /// Returns the function, class or kind of a site. Lines, addresses and the numbers in paths change between runs.
 pub(crate) fn name_site(site: &str) -> String {
-    let name = site.split_once(" (").map_or(site, |(name, _)| name);
     let mut stable = String::new();
-    for letter in name.chars().map(|letter| if letter.is_ascii_digit() { '#' } else { letter }) {
+    for letter in without_place(site).chars().map(|letter| if letter.is_ascii_digit() { '#' } else { letter }) {
         if letter != '#' || !stable.ends_with('#') {
             stable.push(letter);
         }
@@ -156,4 +158,9 @@ pub fn not_tested(part: &str) -> Finding {
         fix: "remove the reason, or test this part in another way".into(),
         ..Finding::default()
     }
+}
+
+/// Returns a site without the file and the line, or the state, at its end.
+pub(crate) fn without_place(site: &str) -> &str {
+    site.split_once(" (").map_or(site, |(name, _)| name)
 }

@@ -3,9 +3,10 @@
 use k8s_openapi::api::core::v1::Container;
 
 use crate::{
-    TestOptions, Workload,
+    Refusal, TestOptions, Workload,
     ports::{self, is_monitoring, words},
 };
+use soak_api::advice::TestOption;
 
 /// Words in the names of containers that only support another one.
 const HELPERS: [&str; 9] =
@@ -35,15 +36,21 @@ const PROXIES: [&str; 8] = ["caddy", "envoy", "gateway", "haproxy", "nginx", "pr
 /// Names of the images of web servers.
 const WEB_SERVERS: [&str; 7] = ["caddy", "envoy", "haproxy", "httpd", "nginx", "nginx-unprivileged", "openresty"];
 
+/// Words that show a runtime.
+const JVM: [&str; 10] = ["java", "jdk", "jre", "jvm", "jar", "openjdk", "temurin", "corretto", "tomcat", "spring"];
+const NODE: [&str; 5] = ["node", "nodejs", "npm", "yarn", "pnpm"];
+/// Programs besides shells that only start another one.
+const LAUNCHERS: [&str; 5] = ["tini", "dumb-init", "env", "entrypoint", "launcher"];
+
 /// Returns the name of the container that the options select, if they do.
-pub(crate) fn select(workload: &Workload, options: &TestOptions) -> Result<Option<String>, String> {
+pub(crate) fn select(workload: &Workload, options: &TestOptions) -> Result<Option<String>, Refusal> {
     let all = workload.containers();
     if let Some(name) = &options.container {
         if all.iter().any(|container| container.name == *name) {
             return Ok(Some(name.clone()));
         }
         let names: Vec<&str> = all.iter().map(|container| container.name.as_str()).collect();
-        return Err(format!("--container: must be one of {}", names.join(", ")));
+        return Err(Refusal::invalid(TestOption::Container, format!("must be one of {}", names.join(", "))));
     }
     let Some(image) = &options.new_image else { return Ok(None) };
     // A release can also come from another registry.
@@ -129,16 +136,34 @@ fn has_word(workload: &Workload, container: &Container, known: &[&str]) -> bool 
 
 /// Returns whether the main container looks like a JVM, and can't write to `/tmp`, where a JVM opens its socket.
 pub(crate) fn is_jvm_without_tmp(workload: &Workload) -> bool {
-    const WORDS: [&str; 10] =
-        ["java", "jdk", "jre", "jvm", "jar", "openjdk", "temurin", "corretto", "tomcat", "spring"];
     let Some(container) = workload.container() else { return false };
     let is_read_only = container.security_context.as_ref().and_then(|it| it.read_only_root_filesystem) == Some(true);
     let mut mounts = container.volume_mounts.iter().flatten();
     let has_tmp = mounts.any(|it| it.mount_path.trim_end_matches('/') == "/tmp" && it.read_only != Some(true));
+    is_read_only && !has_tmp && mentions(container, &JVM)
+}
+
+/// Returns the runtime of the main container that an inspector can send a signal. Without a command, the image can start any runtime.
+pub(crate) fn name_signaled_runtime(workload: &Workload) -> Option<&'static str> {
+    let container = workload.container()?;
+    if mentions(container, &JVM) {
+        return Some("the JVM");
+    }
+    if mentions(container, &NODE) {
+        return Some("Node.js");
+    }
+    let program = container.command.iter().flatten().next().and_then(|path| path.rsplit('/').next());
+    program
+        .is_none_or(|name| name.ends_with("sh") || LAUNCHERS.contains(&name))
+        .then_some("a JVM or Node.js, if they run one")
+}
+
+/// Returns whether the command, the image or the name of a variable of a container has one of some words.
+fn mentions(container: &Container, known: &[&str]) -> bool {
     let command = container.command.iter().chain(&container.args).flatten();
     let strings = command.chain(&container.image).chain(container.env.iter().flatten().map(|variable| &variable.name));
     let mut words = strings.flat_map(|text| text.split(|it: char| !it.is_ascii_alphabetic()));
-    is_read_only && !has_tmp && words.any(|word| WORDS.contains(&&*word.to_lowercase()))
+    words.any(|word| known.contains(&&*word.to_lowercase()))
 }
 
 #[cfg(test)]
@@ -205,7 +230,7 @@ mod tests {
         let named =
             |name: &str| select(&workload, &TestOptions { container: Some(name.into()), ..TestOptions::default() });
         assert_eq!(named("sync"), Ok(Some("sync".into())));
-        assert_eq!(named("web"), Err("--container: must be one of server, sync".into()));
+        assert_eq!(named("web"), Err(Refusal::invalid(TestOption::Container, "must be one of server, sync")));
     }
 
     #[test]

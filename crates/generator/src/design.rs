@@ -1,19 +1,22 @@
 //! Decisions from which the spec and the plan of a soak follow.
 
 use crate::{
-    Setting, TestOptions, Workload,
-    faults::{self, Faults},
+    Refusal, Setting, TestOptions, Workload,
+    faults::{self, Cause, Faults, Omission},
     options::{self, OptionsExt},
     policies,
     ports::{self, NoPort},
     quota,
     release::Release,
+    selection::{self, Selection},
     timetable::Timetable,
-    traffic::{Request, Traffic},
+    traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
+    advice,
+    advice::{Advice, TestOption},
+    findings::ExperimentKind,
     spec::{load::MAX_CONNECTION_RATE, monitor::MAX_USAGE_MONITORS},
-    status::test_plan::LeftOut,
     text,
 };
 use soak_plan::schedule::CronSchedule;
@@ -48,45 +51,38 @@ pub(crate) struct Design<'a> {
     pub(crate) name: String,
     pub(crate) rate: u32,
     /// Requests to the workload, or the reason why the soak has no load.
-    pub(crate) traffic: Result<Traffic, String>,
+    pub(crate) traffic: Result<Traffic, NoLoad>,
     pub(crate) release: Option<Release>,
+    pub(crate) selection: Selection,
     pub(crate) faults: Faults,
     pub(crate) times: Timetable,
 }
 
 impl<'a> Design<'a> {
-    pub(crate) fn new(workload: &'a Workload, options: &'a TestOptions, setting: &'a Setting) -> Result<Self, String> {
-        options::check_options(options).map_err(|refusal| refusal.0)?;
+    pub(crate) fn new(workload: &'a Workload, options: &'a TestOptions, setting: &'a Setting) -> Result<Self, Refusal> {
+        options::check_options(options)?;
         if let Some(schedule) = &setting.schedule {
-            CronSchedule::parse(schedule, None).map_err(|error| format!("--schedule: {}", error.problem))?;
+            CronSchedule::parse(schedule, None)
+                .map_err(|error| Refusal::Impossible(format!("--schedule: {}", error.problem).into()))?;
         }
         if workload.replicas() == 0 {
-            return Err(format!(
+            return Err(Refusal::Impossible(format!(
                 "{} {} has no pods; if Argo Rollouts or Flagger manages it, follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md), and otherwise scale it up",
                 workload.kind, workload.name
-            ));
+            ).into()));
         }
         let name = short_name(&workload.name, None);
-        let traffic = choose_traffic(workload, options, &name)?;
+        let traffic = choose_traffic(workload, options, setting, &name)?;
         let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
         let rate = options.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
-        let release = release.map_err(|problem| format!("--new-image: {problem}"))?;
-        let selection = match &options.faults[..] {
-            // A release replaces the pods anyway.
-            [] if release.is_some() => Vec::new(),
-            [] => faults::select(&["all"])?,
-            names => faults::select(names)?,
-        };
-        let mut faults = Faults::new(&selection, workload, traffic.as_ref().map_err(String::as_str));
-        let names_kill = faults.kill.is_some_and(|kill| faults::split(&options.faults).any(|name| name == kill.name));
-        if !names_kill && let Some(obstacle) = workload.eviction_obstacle() {
-            faults.leave_out_kill(obstacle);
-        }
+        let release = release.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
+        let selection = Selection::new(&options.faults, release.is_some());
+        let faults = choose_faults(&selection, workload, traffic.as_ref())?;
         let mut times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
-            format!("--duration: must be at least {minimum}{cause}")
+            Refusal::invalid(TestOption::Duration, format!("must be at least {minimum}{cause}"))
         })?;
         if faults.outage.is_some() {
             let seconds = workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS);
@@ -95,32 +91,101 @@ impl<'a> Design<'a> {
             } else {
                 times.append_outages(seconds);
             }
-            if times.outages.count == 0 {
-                faults.leave_out_outage("the time of the test has no room for it", "give the test 3 more minutes");
-            }
         }
-        let design = Self { workload, options, setting, name, rate, traffic, release, faults, times };
+        let mut design = Self { workload, options, setting, name, rate, traffic, release, selection, faults, times };
+        design.check_outages()?;
+        if setting.author.has_test() {
+            design.check_main_parts()?;
+        }
         design.check_start()?;
         Ok(design)
     }
 
-    fn check_start(&self) -> Result<(), String> {
+    /// Refuses a test whose duration has no room for an outage. A manifest leaves them out.
+    fn check_outages(&mut self) -> Result<(), Refusal> {
+        let Some(outage) = self.faults.outage.filter(|_| self.times.outages.count == 0) else { return Ok(()) };
+        let minimum = self.times.minimum_with_outage(self.times.outages.seconds, &self.faults, self.release.is_some());
+        let (reason, fix) = (
+            advice!["the ", TestOption::Duration, " has no room for it"],
+            advice!["use ", TestOption::Duration.set(minimum), " or more"],
+        );
+        if self.setting.author.has_test() {
+            return Err(Refusal::RuledOut {
+                part: "the outage of each dependency",
+                reason,
+                fix,
+                without: self.selection.without(outage.name()).option(),
+            });
+        }
+        self.faults.outage = None;
+        self.faults.omitted.push(Omission::new("the fault outage", Cause::Limit, reason, fix));
+        Ok(())
+    }
+
+    /// Refuses a test that a policy keeps from sending its load or from injecting the network faults, or none of whose faults can run.
+    fn check_main_parts(&self) -> Result<(), Refusal> {
+        if let Some(Err(message)) = self.workload.admitted_worker.as_ref().filter(|_| self.has_load()) {
+            return Err(Refusal::RuledOut {
+                part: "the load",
+                reason: format!("the cluster refuses its pod ({message})").into(),
+                fix: advice![
+                    "ask an administrator to admit that pod, or give it the labels that it lacks with ",
+                    TestOption::WorkerLabel
+                ],
+                without: if self.workload.script.is_some() {
+                    advice![TestOption::Rate.set(0), " instead of the script"]
+                } else {
+                    TestOption::Rate.set(0)
+                },
+            });
+        }
+        let omitted = &self.faults.omitted;
+        if let Some(Omission { reason, fix, .. }) =
+            omitted.iter().find(|it| it.part == faults::NETWORK_FAULTS && it.cause == Cause::Denial).cloned()
+        {
+            return Err(Refusal::RuledOut {
+                part: faults::NETWORK_FAULTS,
+                reason,
+                fix,
+                without: self.selection.without(selection::NETWORK).option(),
+            });
+        }
+        let has_none = self.faults.in_order().is_empty() && self.faults.lifecycle.is_none();
+        match omitted.first().filter(|_| has_none).cloned() {
+            Some(Omission { reason, fix, .. }) => {
+                Err(Refusal::invalid(TestOption::Faults, advice!["none of them can run, because ", reason, "; ", fix]))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn check_start(&self) -> Result<(), Refusal> {
         policies::check_worker_labels(self.workload, self.options)?;
         if let Some(image) = self.unagreed_image()
             && (self.faults.replaces_pods() || self.release.is_some())
         {
-            let alternative =
-                if self.release.is_some() { "" } else { ", or keep the pods with --faults all,-restart,-kill" };
-            return Err(format!(
-                "new pods pull {image} again, so the test would deploy whatever that tag names now, for good; give the image a version or a digest, or agree with --allow-moving-tags{alternative}"
-            ));
+            let problem = format!(
+                "new pods pull {image} again, so the test would deploy whatever that tag names now, for good; give the image a version or a digest, or agree with "
+            );
+            let others = self.selection.without(ExperimentKind::Restart.name()).without(ExperimentKind::Kill.name());
+            let alternative = if self.release.is_some() {
+                Advice::default()
+            } else {
+                advice![", or keep the pods with ", others.option()]
+            };
+            return Err(Refusal::Impossible(advice![problem, TestOption::AllowMovingTags, alternative]));
         }
         let shortages = quota::find_shortages(self);
         if !shortages.is_empty() {
-            return Err(format!("{}; raise the quota, or make room in it", shortages.join(", and ")));
+            return Err(Refusal::Impossible(
+                format!("{}; raise the quota, or make room in it", shortages.join(", and ")).into(),
+            ));
         }
-        match self.left_out().into_iter().find(|it| it.is_denied && self.options.strict) {
-            Some(denied) => Err(format!("--strict: the test can't include {}; {}", denied.describe(), denied.fix)),
+        match self.left_out().into_iter().find(|it| it.cause == Cause::Denial && self.options.strict) {
+            Some(Omission { part, reason, fix, .. }) => Err(Refusal::invalid(
+                TestOption::Strict,
+                advice![format!("the test can't include {part} (because "), reason, "); ", fix],
+            )),
             None => Ok(()),
         }
     }
@@ -181,27 +246,34 @@ impl<'a> Design<'a> {
     }
 
     /// Returns the parts that the verdict names as not tested.
-    pub(crate) fn gaps(&self) -> Vec<LeftOut> {
+    pub(crate) fn gaps(&self) -> Vec<Omission> {
         let mut parts = self.faults.omitted.clone();
-        let mut add = |part: String, reason: String, fix: &str| {
-            parts.push(LeftOut { part, reason, fix: fix.into(), is_denied: false });
-        };
+        match &self.traffic {
+            // What the user has excluded is no gap.
+            Err(NoLoad::Unwanted) => parts.retain(|it| it.fix != faults::add_load()),
+            Err(cause) if !self.has_load() => {
+                parts.insert(0, Omission::new("the load", Cause::Workload, cause.describe(), faults::add_load()));
+            }
+            Ok(_) | Err(NoLoad::NoPort(_)) => {}
+        }
+        let mut add =
+            |part: String, reason: Advice, fix: Advice| parts.push(Omission::new(part, Cause::Limit, reason, fix));
         if let Ok(Traffic { neighbor: Some(pod), address, .. }) = &self.traffic {
             add(
                 "whether the responses come from this workload".into(),
-                format!("{address} also sends requests to pods such as {pod}"),
-                "give the workload a separate Service",
+                format!("{address} also sends requests to pods such as {pod}").into(),
+                "give the workload a separate Service".into(),
             );
         }
-        if let (Some(_), Err(cause), None) = (&self.release, &self.traffic, &self.workload.script) {
-            add("the responses of the release".into(), cause.clone(), faults::ADD_LOAD);
+        if let (Some(_), Err(cause @ NoLoad::NoPort(_)), None) = (&self.release, &self.traffic, &self.workload.script) {
+            add("the responses of the release".into(), cause.describe(), faults::add_load());
         }
         let forbidden = self.workload.routes.forbidden.join(",");
         if !forbidden.is_empty() && self.keep_alive_traffic().is_some_and(|it| it.load_balancer.is_none()) {
             add(
                 "the keep-alive timeout".into(),
                 "the test may not see whether a load balancer leads to the service".into(),
-                &format!("ask an administrator to let the test list {forbidden}"),
+                format!("ask an administrator to let the test list {forbidden}").into(),
             );
         }
         let (followed, all) = (self.followed_containers(), self.workload.other_containers());
@@ -211,21 +283,21 @@ impl<'a> Design<'a> {
                 let noun = if others.len() == 1 { "container" } else { "containers" };
                 add(
                     format!("{part} of the {noun} {}", others.join(", ")),
-                    format!("only {} is inspected in full", main.name),
-                    "select that container with --container",
+                    format!("only {} is inspected in full", main.name).into(),
+                    advice!["select that container with ", TestOption::Container],
                 );
             }
         }
         if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.has_growth_check()) {
-            parts.push(faults::without_inspector("leaks", obstacle));
+            parts.push(Omission::without_inspector("leaks", obstacle));
         }
         parts
     }
 
     /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so the verdict doesn't name it.
-    pub(crate) fn left_out(&self) -> Vec<LeftOut> {
+    pub(crate) fn left_out(&self) -> Vec<Omission> {
         let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.has_growth_check());
-        let detail = obstacle.map(|it| faults::without_inspector("leaks of the heap, sockets and threads", it));
+        let detail = obstacle.map(|it| Omission::without_inspector("leaks of the heap, sockets and threads", it));
         self.gaps().into_iter().chain(detail).collect()
     }
 
@@ -282,16 +354,49 @@ pub fn short_name(workload: &str, suffix: Option<&str>) -> String {
 }
 
 /// Returns the requests, or else why they are impossible. The outer error says that the options need a port that the workload lacks.
-fn choose_traffic(workload: &Workload, options: &TestOptions, name: &str) -> Result<Result<Traffic, String>, String> {
+fn choose_traffic(
+    workload: &Workload,
+    options: &TestOptions,
+    setting: &Setting,
+    name: &str,
+) -> Result<Result<Traffic, NoLoad>, Refusal> {
+    let needs_choice = workload.script.is_none() && (setting.author.has_test() || options.new_image.is_some());
     Ok(match ports::choose(workload, options.port.as_deref(), options.has_paths(workload)) {
-        Err(problem) if options.port.is_some() => return Err(format!("--port: {problem}")),
-        Err(problem) if !options.paths.is_empty() => return Err(format!("--path: {problem}")),
-        Err(problem) if workload.description.is_some() => return Err(format!("--openapi: {problem}")),
-        _ if options.rate == Some(0) => Err("--rate is 0".into()),
-        Err(problem @ NoPort::Ambiguous(_)) if options.new_image.is_some() && workload.script.is_none() => {
-            return Err(format!("--new-image: {problem}, or test the release without a load with --rate 0"));
+        Err(problem) if options.port.is_some() => return Err(Refusal::invalid(TestOption::Port, problem.describe())),
+        _ if options.rate == Some(0) => Err(NoLoad::Unwanted),
+        Err(problem) if !options.paths.is_empty() => {
+            return Err(Refusal::invalid(TestOption::Path, problem.describe()));
         }
-        Err(problem) => Err(problem.to_string()),
+        Err(problem) if workload.description.is_some() => {
+            return Err(Refusal::invalid(TestOption::Openapi, problem.describe()));
+        }
+        Err(NoPort::Ambiguous(ports)) if needs_choice => {
+            let (reason, fix) = (
+                "several ports can be for clients".into(),
+                advice![format!("choose one of {ports} with "), TestOption::Port],
+            );
+            return Err(Refusal::RuledOut { part: "the load", reason, fix, without: TestOption::Rate.set(0) });
+        }
+        Err(problem) => Err(NoLoad::NoPort(problem)),
         Ok(port) => Ok(Traffic::new(workload, &port, options, name)?),
     })
+}
+
+/// Returns the experiments that are possible. No drain could delete a pod against its budget, so a kill needs its name then.
+fn choose_faults(
+    selection: &Selection,
+    workload: &Workload,
+    traffic: Result<&Traffic, &NoLoad>,
+) -> Result<Faults, Refusal> {
+    let mut faults = Faults::new(&selection.resolve()?, workload, traffic);
+    if let Some(obstacle) = workload.eviction_obstacle()
+        && faults.kill.take_if(|kill| !selection.names(kill.kind)).is_some()
+    {
+        let fix = advice![
+            "let the budget allow one pod, or name the fault, as in ",
+            TestOption::Faults.list(&["all", "kill"])
+        ];
+        faults.omitted.push(Omission::new("the kill", Cause::Workload, obstacle, fix));
+    }
+    Ok(faults)
 }

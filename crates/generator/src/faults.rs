@@ -1,307 +1,192 @@
-//! The table of faults, and those of them that the options select and that the workload and the cluster allow.
+//! The selected experiments that the workload and the cluster allow, and the parts that a soak leaves out.
 
 use crate::{
     NetworkMode, Workload,
-    traffic::{Request, Traffic},
+    experiments::{Experiment, Need, names},
+    traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
-    spec::fault::{ClientBehavior, ConnectionFault},
+    advice,
+    advice::{Advice, Author, TestOption},
+    findings::{ExperimentGroup, ExperimentKind},
     status::test_plan::LeftOut,
 };
 
-/// Fault of a generated soak.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
-    /// Name in `--faults`, and of its step.
-    pub(crate) name: &'static str,
-    pub(crate) description: &'static str,
-    /// Time that each cycle needs for it with a healthy service, including the recovery and the samples after it.
-    pub(crate) seconds: u64,
-    needs: Need,
-    pub(crate) action: Action,
+pub(crate) const NETWORK_FAULTS: &str = "the network faults";
+pub(crate) const ENABLE_HELPERS: &str = "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts, and to admit its privileged helpers";
+
+/// Part that a soak leaves out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Omission {
+    pub(crate) part: String,
+    pub(crate) cause: Cause,
+    pub(crate) reason: Advice,
+    pub(crate) fix: Advice,
 }
 
-/// Effect of a fault.
+/// Reason why a soak lacks a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Action {
-    Connections(ConnectionFault),
-    Clients(ClientBehavior),
-    Outage,
-    Restart,
-    Kill,
-    /// Measurements of how the pods start, stop and idle.
-    Lifecycle,
+pub(crate) enum Cause {
+    /// The workload itself, so that the part doesn't apply.
+    Workload,
+    /// A permission or a policy.
+    Denial,
+    /// A limit of the soak.
+    Limit,
 }
 
-/// Requirement of a fault. All but the first also need a load, which shows the recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Need {
-    Nothing,
-    /// A way to change the network of the pods.
-    Network,
-    Port,
-    Http,
-    /// A request that can be repeated without an effect.
-    SafeRequest,
-}
-
-/// All faults, in the order of their steps in their phases. The burst is the first fault of clients, so that the others find the pools full.
-static FAULTS: [Fault; 11] = [
-    Fault {
-        name: "stall",
-        description: "The servers that the pods call don't respond, as when a database is overloaded.",
-        seconds: 28,
-        needs: Need::Network,
-        action: Action::Connections(ConnectionFault::Stall),
-    },
-    Fault {
-        name: "reset",
-        description: "These servers reset all connections and refuse new ones, as during their restart.",
-        seconds: 28,
-        needs: Need::Network,
-        action: Action::Connections(ConnectionFault::Reset),
-    },
-    Fault {
-        name: "dead-connections",
-        description: "Open connections go silent while new ones work, as after a failover.",
-        seconds: 16,
-        needs: Need::Network,
-        action: Action::Connections(ConnectionFault::Dead),
-    },
-    Fault {
-        name: "outage",
-        description: "Each of these servers refuses its connections alone, for long enough that the probes react.",
-        seconds: 0,
-        needs: Need::Network,
-        action: Action::Outage,
-    },
-    Fault {
-        name: "burst",
-        description: "Each pod gets 100 requests at once, as from retries after an outage.",
-        seconds: 12,
-        needs: Need::SafeRequest,
-        action: Action::Clients(ClientBehavior::Burst),
-    },
-    Fault {
-        name: "abort",
-        description: "300 clients of each pod leave before they have their response.",
-        seconds: 16,
-        needs: Need::SafeRequest,
-        action: Action::Clients(ClientBehavior::Abort),
-    },
-    Fault {
-        name: "connect-and-close",
-        description: "300 clients of each pod connect and close without a byte, as TCP probes do.",
-        seconds: 14,
-        needs: Need::Port,
-        action: Action::Clients(ClientBehavior::ConnectAndClose),
-    },
-    Fault {
-        name: "unknown-paths",
-        description: "Each pod gets 500 requests for paths that don't exist, as from a crawler.",
-        seconds: 16,
-        needs: Need::Http,
-        action: Action::Clients(ClientBehavior::UnknownPaths),
-    },
-    Fault {
-        name: "restart",
-        description: "Replaces all pods, as a release does.",
-        seconds: 0,
-        needs: Need::Nothing,
-        action: Action::Restart,
-    },
-    Fault {
-        name: "kill",
-        description: "Deletes as many pods as the disruption budget allows, as the drain of a node does, and measures the recovery.",
-        seconds: 0,
-        needs: Need::Nothing,
-        action: Action::Kill,
-    },
-    Fault {
-        name: "lifecycle",
-        description: "Warns about a slow start, an ignored SIGTERM, a short keep-alive, a heap above the memory limit, and files that pile up.",
-        seconds: 0,
-        needs: Need::Nothing,
-        action: Action::Lifecycle,
-    },
-];
-
-pub(crate) const ADD_LOAD: &str = "give the test a load, with --port and --path or with a script";
-const ENABLE_HELPERS: &str =
-    "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts";
-
-impl Fault {
-    pub(crate) const fn is_network(&self) -> bool {
-        matches!(self.action, Action::Connections(_))
+impl Omission {
+    pub(crate) fn new(
+        part: impl Into<String>,
+        cause: Cause,
+        reason: impl Into<Advice>,
+        fix: impl Into<Advice>,
+    ) -> Self {
+        Self { part: part.into(), cause, reason: reason.into(), fix: fix.into() }
     }
 
-    /// Returns whether its clients send one of the requests of the load.
-    pub(crate) fn sends_request(&self) -> bool {
-        self.needs == Need::SafeRequest
+    /// Returns a part that needs the inspector.
+    pub(crate) fn without_inspector(part: &str, obstacle: &str) -> Self {
+        let fix = "ask an administrator to allow ephemeral containers, as the chart value rbac.testAccounts does";
+        Self::new(part, Cause::Denial, obstacle, fix)
     }
 
-    /// Returns why the fault is impossible. `traffic` is the reason if the workload has no port for a load.
-    fn find_obstacle(&self, workload: &Workload, traffic: Result<&Traffic, &str>) -> Option<LeftOut> {
-        let obstacle =
-            |reason: &str, fix: &str| Some(LeftOut { reason: reason.into(), fix: fix.into(), ..LeftOut::default() });
-        let has_script = workload.script.is_some();
-        match (self.needs, traffic) {
-            (Need::Nothing, _) => None,
-            (_, Err(_)) if !has_script => obstacle("no load could show a recovery", ADD_LOAD),
-            (Need::Network, _) => match &workload.network_mode {
-                NetworkMode::Impossible(reason) if workload.uses_host_network() => {
-                    obstacle(reason, "test a copy without hostNetwork")
-                }
-                NetworkMode::Impossible(reason) => {
-                    obstacle(reason, ENABLE_HELPERS).map(|it| LeftOut { is_denied: true, ..it })
-                }
-                NetworkMode::EphemeralContainer | NetworkMode::Node => None,
-            },
-            (_, Err(cause)) => obstacle(cause, "give the pods a Service, and choose its port with --port"),
-            (Need::SafeRequest, Ok(traffic)) if !traffic.has_safe_request() => {
-                obstacle("the load has no request with GET or HEAD", "add one with --path")
+    pub(crate) fn word(&self, author: Author) -> LeftOut {
+        LeftOut {
+            part: self.part.clone(),
+            reason: self.reason.word(author),
+            fix: self.fix.word(author),
+            is_denied: self.cause == Cause::Denial,
+            does_not_apply: self.cause == Cause::Workload,
+        }
+    }
+}
+
+pub(crate) fn add_load() -> Advice {
+    advice!["give the test a load, with ", TestOption::Port, " and ", TestOption::Path, " or with a script"]
+}
+
+/// Returns why an experiment is impossible. The name of the part is empty if only that experiment is affected.
+fn find_obstacle(experiment: &Experiment, workload: &Workload, traffic: Result<&Traffic, &NoLoad>) -> Option<Omission> {
+    let limit = |reason: Advice, fix: Advice| Some(Omission::new("", Cause::Limit, reason, fix));
+    let has_script = workload.script.is_some();
+    match (experiment.needs, traffic) {
+        (Need::Nothing, _) => (experiment.kind == ExperimentKind::Restart && !workload.can_restart()).then(|| {
+            let reason = "a change of the template doesn't replace all pods";
+            Omission::new("the restart", Cause::Workload, reason, "test a copy with a rolling update")
+        }),
+        (_, Err(_)) if !has_script => {
+            let part = if experiment.kind.is_of_network() { NETWORK_FAULTS } else { "the faults of clients" };
+            Some(Omission::new(part, Cause::Workload, "no load could show a recovery", add_load()))
+        }
+        (Need::Network, _) => match &workload.network_mode {
+            NetworkMode::Impossible(reason) if workload.uses_host_network() => {
+                Some(Omission::new(NETWORK_FAULTS, Cause::Workload, &**reason, "test a copy without hostNetwork"))
             }
-            (Need::Port, _) | (_, Ok(Traffic { request: Request::Http { .. }, .. })) => None,
-            (Need::SafeRequest, Ok(Traffic { request: Request::Grpc { .. }, .. })) if !has_script => None,
-            _ => obstacle(
-                "the port is not known to speak HTTP, as --path would say",
-                "if it does, name a path with --path",
-            ),
+            NetworkMode::Impossible(reason) => {
+                Some(Omission::new(NETWORK_FAULTS, Cause::Denial, &**reason, ENABLE_HELPERS))
+            }
+            NetworkMode::EphemeralContainer | NetworkMode::Node => None,
+        },
+        (_, Err(cause)) => {
+            limit(cause.describe(), advice!["give the pods a Service, and choose its port with ", TestOption::Port])
         }
-    }
-}
-
-/// Returns the faults that a name stands for.
-pub(crate) fn find(name: &str) -> Result<Vec<&'static Fault>, String> {
-    let found: Vec<&Fault> = FAULTS.iter().filter(|fault| name == "all" || fault.name == name).collect();
-    if found.is_empty() {
-        return Err(format!("`{name}` must be all, or one of {}", names(&Vec::from_iter(&FAULTS))));
-    }
-    Ok(found)
-}
-
-/// Returns the faults that the items of `--faults` select, in the order of the table.
-pub(crate) fn select(items: &[impl AsRef<str>]) -> Result<Vec<&'static Fault>, String> {
-    let mut selected = Vec::new();
-    for item in split(items) {
-        let named = find(item.trim_start_matches('-')).map_err(|problem| format!("--faults: {problem}"))?;
-        selected.retain(|fault| !named.contains(fault));
-        if !item.starts_with('-') {
-            selected.extend(named);
+        (Need::SafeRequest, Ok(traffic)) if !traffic.has_safe_request() => {
+            limit("the load has no request with GET or HEAD".into(), advice!["add one with ", TestOption::Path])
         }
+        (Need::Port, _) | (_, Ok(Traffic { request: Request::Http { .. }, .. })) => None,
+        (Need::SafeRequest, Ok(Traffic { request: Request::Grpc { .. }, .. })) if !has_script => None,
+        (Need::SafeRequest | Need::Http, Ok(_)) => limit(
+            "the port is not known to speak HTTP".into(),
+            advice!["if it does, name a path with ", TestOption::Path],
+        ),
     }
-    if selected.is_empty() {
-        return Err("--faults: must select a fault; to leave one out, start with all, as in all,-burst".into());
-    }
-    Ok(FAULTS.iter().filter(|fault| selected.contains(fault)).collect())
 }
 
-/// Returns the single names. An item of `spec.test.faults` can be a list too, as on the command line.
-pub(crate) fn split(items: &[impl AsRef<str>]) -> impl Iterator<Item = &str> {
-    items.iter().flat_map(|item| item.as_ref().split(',')).map(str::trim)
-}
-
-pub(crate) fn names(faults: &[&Fault]) -> String {
-    faults.iter().map(|fault| fault.name).collect::<Vec<_>>().join(", ")
-}
-
-/// Returns a part that needs the inspector.
-pub(crate) fn without_inspector(part: &str, obstacle: &str) -> LeftOut {
-    let fix = "ask an administrator to allow ephemeral containers, as the chart value rbac.testAccounts does".into();
-    LeftOut { part: part.into(), reason: obstacle.into(), fix, is_denied: true }
-}
-
-/// Faults of a soak.
+/// Experiments of a soak.
+#[derive(Default)]
 pub(crate) struct Faults {
-    /// Faults of each cycle. The others replace pods, so they come once, at the end.
-    pub(crate) repeated: Vec<&'static Fault>,
+    /// Those of each cycle. The others replace pods, so they come once, at the end.
+    pub(crate) repeated: Vec<&'static Experiment>,
     /// Outage of each dependency, which only the first cycle has.
-    pub(crate) outage: Option<&'static Fault>,
-    pub(crate) restart: Option<&'static Fault>,
-    pub(crate) kill: Option<&'static Fault>,
-    pub(crate) lifecycle: Option<&'static Fault>,
-    /// Selected faults that the soak can't have, and what the others can't show.
-    pub(crate) omitted: Vec<LeftOut>,
+    pub(crate) outage: Option<&'static Experiment>,
+    pub(crate) restart: Option<&'static Experiment>,
+    pub(crate) kill: Option<&'static Experiment>,
+    pub(crate) lifecycle: Option<&'static Experiment>,
+    /// Selected ones that the soak can't have, and what the others can't show.
+    pub(crate) omitted: Vec<Omission>,
 }
 
 impl Faults {
-    /// Keeps the selected faults that are possible. `traffic` is the reason if the workload has no port for a load.
-    pub(crate) fn new(selection: &[&'static Fault], workload: &Workload, traffic: Result<&Traffic, &str>) -> Self {
-        let mut faults = Self {
-            repeated: Vec::new(),
-            outage: None,
-            restart: None,
-            kill: None,
-            lifecycle: None,
-            omitted: Vec::new(),
-        };
-        let mut obstacles: Vec<(LeftOut, Vec<&Fault>)> = Vec::new();
-        for &fault in selection {
-            match (fault.find_obstacle(workload, traffic), fault.action) {
-                (None, Action::Restart) => faults.restart = workload.can_restart().then_some(fault),
-                (None, Action::Outage) => faults.outage = Some(fault),
-                (None, Action::Kill) => faults.kill = Some(fault),
-                (None, Action::Lifecycle) => faults.lifecycle = Some(fault),
-                (None, _) => faults.repeated.push(fault),
-                (Some(obstacle), _) => match obstacles.iter_mut().find(|(known, _)| *known == obstacle) {
-                    Some((_, group)) => group.push(fault),
-                    None => obstacles.push((obstacle, vec![fault])),
-                },
+    /// Keeps the selected experiments that are possible.
+    pub(crate) fn new(
+        selection: &[&'static Experiment],
+        workload: &Workload,
+        traffic: Result<&Traffic, &NoLoad>,
+    ) -> Self {
+        let mut faults = Self::default();
+        let mut obstacles: Vec<(Omission, Vec<&Experiment>)> = Vec::new();
+        for &experiment in selection {
+            let Some(obstacle) = find_obstacle(experiment, workload, traffic) else {
+                faults.add(experiment);
+                continue;
+            };
+            match obstacles.iter_mut().find(|(known, _)| *known == obstacle) {
+                Some((_, group)) => group.push(experiment),
+                None => obstacles.push((obstacle, vec![experiment])),
             }
         }
-        for (obstacle, group) in obstacles {
-            let noun = if group.len() == 1 { "fault" } else { "faults" };
-            faults.omitted.push(LeftOut { part: format!("the {noun} {}", names(&group)), ..obstacle });
+        for (mut obstacle, group) in obstacles {
+            if obstacle.part.is_empty() {
+                obstacle.part = format!("the {} {}", if group.len() == 1 { "fault" } else { "faults" }, names(&group));
+            }
+            faults.omitted.push(obstacle);
         }
-        if faults.scout().is_none() {
-            faults.leave_out_outage("only stall and reset find the dependencies", "add stall to --faults");
-        }
-        if let Some(obstacle) = workload.inspection_obstacle.as_ref().filter(|_| !faults.repeated.is_empty()) {
-            faults.omitted.push(without_inspector("what faults leave behind", obstacle));
-        }
-        if faults.lifecycle.is_some()
-            && let Some(obstacle) = &workload.inspection_obstacle
-        {
-            faults.omitted.push(without_inspector("how the pods start, stop and idle", obstacle));
+        if let Some(obstacle) = &workload.inspection_obstacle {
+            let parts = [
+                (!faults.repeated.is_empty()).then_some("what faults leave behind"),
+                faults.lifecycle.map(|_| "how the pods start, stop and idle"),
+            ];
+            faults.omitted.extend(parts.into_iter().flatten().map(|part| Omission::without_inspector(part, obstacle)));
         }
         // The other clients wait for a response, which shows whether they have passed the proxy.
-        let is_silent =
-            |it: &&Fault| matches!(it.action, Action::Clients(ClientBehavior::Abort | ClientBehavior::ConnectAndClose));
-        let silent: Vec<&Fault> = faults.repeated.iter().copied().filter(is_silent).collect();
+        let is_silent = |it: &&Experiment| matches!(it.kind, ExperimentKind::Abort | ExperimentKind::ConnectAndClose);
+        let silent: Vec<&Experiment> = faults.repeated.iter().copied().filter(is_silent).collect();
         if let Some(proxy) = workload.proxy.as_ref().filter(|_| !silent.is_empty()) {
-            faults.omitted.push(LeftOut {
-                part: format!("whether the clients of {} reach the application", names(&silent)),
-                reason: format!("the proxy {proxy} accepts them"),
-                fix: "test a copy of the workload outside of the mesh".into(),
-                is_denied: false,
-            });
+            let part = format!("whether the clients of {} reach the application", names(&silent));
+            let (reason, fix) =
+                (format!("the proxy {proxy} accepts them"), "test a copy of the workload outside of the mesh");
+            faults.omitted.push(Omission::new(part, Cause::Limit, reason, fix));
         }
         faults
     }
 
+    fn add(&mut self, experiment: &'static Experiment) {
+        use ExperimentKind as Kind;
+        match experiment.kind {
+            Kind::Outage => self.outage = Some(experiment),
+            Kind::Restart => self.restart = Some(experiment),
+            Kind::Kill => self.kill = Some(experiment),
+            Kind::Lifecycle => self.lifecycle = Some(experiment),
+            Kind::Stall
+            | Kind::Reset
+            | Kind::DeadConnections
+            | Kind::BadNetwork
+            | Kind::Burst
+            | Kind::Abort
+            | Kind::ConnectAndClose
+            | Kind::UnknownPaths => self.repeated.push(experiment),
+        }
+    }
+
     /// Returns the fault that finds the dependencies for the outages. Dead connections would miss those with short connections.
-    pub(crate) fn scout(&self) -> Option<&'static Fault> {
-        self.network().into_iter().find(|fault| fault.action != Action::Connections(ConnectionFault::Dead))
-    }
-
-    /// Leaves out the fault `kill`, because no drain could delete a pod either.
-    pub(crate) fn leave_out_kill(&mut self, reason: String) {
-        if let Some(fault) = self.kill.take() {
-            let fix = "let the budget allow one pod, or name the fault, as in --faults all,kill".into();
-            self.omitted.push(LeftOut { part: format!("the fault {}", fault.name), reason, fix, is_denied: false });
-        }
-    }
-
-    pub(crate) fn leave_out_outage(&mut self, reason: &str, fix: &str) {
-        if let Some(fault) = self.outage.take() {
-            let part = format!("the fault {}", fault.name);
-            self.omitted.push(LeftOut { part, reason: reason.into(), fix: fix.into(), is_denied: false });
-        }
+    pub(crate) fn scout(&self) -> Option<&'static Experiment> {
+        self.network().into_iter().find(|fault| fault.kind != ExperimentKind::DeadConnections)
     }
 
     /// Returns the burst, if it occurs once more before the restart. The faults of the network have emptied the pools by then.
-    pub(crate) fn refill(&self) -> Option<&'static Fault> {
-        let burst = self.repeated.iter().copied().find(|it| it.action == Action::Clients(ClientBehavior::Burst));
+    pub(crate) fn refill(&self) -> Option<&'static Experiment> {
+        let burst = self.repeated.iter().copied().find(|it| it.kind == ExperimentKind::Burst);
         self.lifecycle.and(self.restart).and(burst)
     }
 
@@ -309,16 +194,16 @@ impl Faults {
         self.restart.is_some() || self.kill.is_some()
     }
 
-    pub(crate) fn clients(&self) -> Vec<&'static Fault> {
-        self.repeated.iter().copied().filter(|fault| !fault.is_network()).collect()
+    pub(crate) fn clients(&self) -> Vec<&'static Experiment> {
+        self.repeated.iter().copied().filter(|fault| fault.kind.group() == ExperimentGroup::Clients).collect()
     }
 
-    pub(crate) fn network(&self) -> Vec<&'static Fault> {
-        self.repeated.iter().copied().filter(|fault| fault.is_network()).collect()
+    pub(crate) fn network(&self) -> Vec<&'static Experiment> {
+        self.repeated.iter().copied().filter(|fault| fault.kind.is_of_network()).collect()
     }
 
     /// Returns all faults in the order in which they first occur.
-    pub(crate) fn in_order(&self) -> Vec<&'static Fault> {
+    pub(crate) fn in_order(&self) -> Vec<&'static Experiment> {
         self.clients()
             .into_iter()
             .chain(self.network())

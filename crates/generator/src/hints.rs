@@ -3,20 +3,23 @@
 use crate::{
     Design, container,
     design::MAX_LOGGED_REPLICAS,
-    faults,
+    experiments,
+    openapi::Exclusion,
     options::OptionsExt,
     release::Release,
+    slips::give_values,
     timetable::{Outages, Timetable},
-    traffic::{Request, Traffic},
+    traffic::{NoLoad, Request, Traffic},
     weaknesses,
     yaml::on_one_line,
 };
 use soak_api::{
-    Duration,
+    Duration, advice,
+    advice::{Advice, TestOption},
     gitops::Tool,
     records::digest,
     spec::test::{WorkloadKind, WorkloadRef},
-    status::test_plan::{LeftOut, LongerTest, TestPlan},
+    status::test_plan::{LeftOut, LongerTest, PartKind, PlannedPart, TestPlan},
     text,
 };
 use soak_findings::words;
@@ -53,16 +56,71 @@ pub fn describe_plan(plan: &TestPlan) -> Vec<String> {
     lines.iter().map(|line| on_one_line(line)).collect()
 }
 
+/// Facts to which a user agrees. They have no sentence, so that new words keep a consent valid.
+#[derive(serde::Serialize)]
+struct Consent<'a> {
+    address: Option<&'a str>,
+    requests: &'a [String],
+    rate: u32,
+    container: Option<&'a str>,
+    parts: Vec<PartKind>,
+    targets: u64,
+    killed_pods: u64,
+    outages: [u64; 2],
+    /// Whether the test creates a Service, inspects the pods, may send signals, keeps connections idle, and replaces broken pods.
+    changes: [bool; 5],
+}
+
 impl Design<'_> {
+    fn word(&self, advice: &Advice) -> String {
+        advice.word(self.setting.author)
+    }
+
+    fn digest(&self, plan: &TestPlan, requests: &[String]) -> String {
+        let consent = Consent {
+            address: plan.address.as_deref(),
+            requests,
+            rate: self.rate,
+            container: plan.container.as_deref(),
+            parts: plan.parts.iter().map(|part| part.kind).collect(),
+            targets: if self.faults.repeated.is_empty() { 0 } else { self.max_targets() },
+            killed_pods: self.faults.kill.map_or(0, |_| self.workload.killed_pods()),
+            outages: [self.times.outages.count, self.times.outages.seconds],
+            changes: [
+                self.has_own_service(),
+                self.inspects(),
+                !self.options.no_signals,
+                self.keeps_connections_idle(),
+                self.repairs(),
+            ],
+        };
+        digest(&serde_json::json!(consent).to_string())
+    }
+
+    fn has_own_service(&self) -> bool {
+        self.traffic.as_ref().is_ok_and(|traffic| traffic.own_service.is_some())
+    }
+
+    fn keeps_connections_idle(&self) -> bool {
+        self.keep_alive_traffic().is_some_and(|traffic| traffic.load_balancer.is_some())
+    }
+
+    /// Returns whether the load only sends the request of a probe.
+    fn has_default_path(&self) -> bool {
+        let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
+        is_http && self.workload.script.is_none() && !self.options.has_paths(self.workload)
+    }
+
     fn notes(&self) -> Vec<String> {
         [self.describe(), self.describe_omissions(), self.describe_release(), self.describe_faults()].concat()
     }
 
-    pub(crate) fn plan(&self) -> TestPlan {
+    pub(crate) fn plan(&self, parts: Vec<PlannedPart>) -> TestPlan {
         let workload = self.workload;
         let cut = |text: &String| text::cut(text, MAX_TEXT);
         let traffic = self.traffic.as_ref().ok();
         let requests = traffic.filter(|_| workload.script.is_none()).map_or_default(Traffic::titles);
+        let suspects = parts.iter().map(|part| (part.kind.name().to_owned(), weaknesses::suspects(self, part.kind)));
         let mut plan = TestPlan {
             workload_ref: WorkloadRef { api_version: None, kind: workload.kind, name: workload.name.clone() },
             replicas: workload.replicas().try_into().ok(),
@@ -71,27 +129,31 @@ impl Design<'_> {
             address: traffic.map(|traffic| traffic.usual_address.clone()),
             requests: requests.iter().map(|request| text::cut(request, MAX_REQUEST)).collect(),
             rate: (!requests.is_empty()).then_some(self.rate),
-            faults: self.faults.in_order().iter().map(|fault| fault.name.into()).collect(),
+            faults: self.faults.in_order().iter().map(|fault| fault.name().into()).collect(),
             duration: Some(Duration::from_secs(self.times.total_seconds)),
-            outage_time: self.faults.outage.map(|_| Duration::from_secs(self.times.outages.total_seconds())),
+
             rounds: self.times.cycles.try_into().ok(),
             longer: self.longer_test(),
             actions: self.actions(),
             notes: self.notes().iter().take(MAX_NOTES).map(cut).collect(),
-            suspects: weaknesses::suspects(self),
+            outage_time: self.faults.outage.map(|_| Duration::from_secs(self.times.outages.total_seconds())),
+            suspects: suspects.filter(|(_, all)| !all.is_empty()).collect(),
+            parts: parts.into_iter().map(|part| self.complete_part(part)).collect(),
+            has_default_path: self.has_default_path(),
             // A drain leaves the pods of a DaemonSet alone.
             blocked_drain: workload.eviction_obstacle().filter(|_| workload.kind != WorkloadKind::DaemonSet),
             left_out: self
                 .left_out()
-                .into_iter()
+                .iter()
+                .map(|it| it.word(self.setting.author))
                 .map(|it| LeftOut { part: cut(&it.part), reason: cut(&it.reason), ..it })
                 .collect(),
             required_label: None,
             digest: None,
             command: None,
+            base_command: None,
         };
-        let agreed = (&plan.address, &requests, plan.rate, &plan.faults, &plan.actions, &plan.container);
-        plan.digest = Some(digest(&serde_json::json!(agreed).to_string()));
+        plan.digest = Some(self.digest(&plan, &requests));
         plan
     }
 
@@ -115,21 +177,35 @@ impl Design<'_> {
                 Some(format!("The script gets {target}, and these files of its directory: {}.", files.join(", ")))
             }
             // The plan of a test has the requests.
-            (None, Ok(traffic)) => traffic.is_tcp().then(|| traffic.describe()),
-            (None, Err(cause)) => Some(format!("The test sends no load and tests no work, because {cause}.")),
+            (None, Ok(traffic)) => traffic.is_tcp().then(|| {
+                self.word(&advice![
+                    format!("The load only connects to {}. If that port speaks HTTP, use ", traffic.address),
+                    TestOption::Path,
+                    "; otherwise, add send and expect to the load."
+                ])
+            }),
+            (None, Err(cause @ NoLoad::Unwanted)) => {
+                Some(self.word(&advice!["The test sends no load and tests no work, because ", cause.describe(), "."]))
+            }
+            // It is among the parts that are left out.
+            (None, Err(NoLoad::NoPort(_))) => None,
         });
-        let is_http = self.traffic.as_ref().is_ok_and(|traffic| matches!(traffic.request, Request::Http { .. }));
-        if is_http && self.workload.script.is_none() && !self.options.has_paths(self.workload) {
-            lines.push(
-                "That path tests little of the application. Name the requests of your users with --path or --openapi."
-                    .into(),
-            );
+        if self.has_default_path() {
+            lines.push(self.word(&advice![
+                "That path tests little of the application. Name the requests of your users with ",
+                TestOption::Path,
+                " or ",
+                TestOption::Openapi,
+                "."
+            ]));
         }
         let requests = self.traffic.as_ref().ok().and_then(Traffic::http_requests);
         for name in requests.into_iter().flat_map(|requests| &requests.unfilled) {
-            lines.push(format!(
-                "Warning: the load sends {{{name}}} with its braces. Give it values, as with --parameter {name}=1..100."
-            ));
+            lines.push(self.word(&advice![
+                format!("Warning: the load sends {{{name}}} with its braces. Give it values, as with "),
+                give_values(name),
+                "."
+            ]));
         }
         lines.extend(
             self.outage()
@@ -137,7 +213,8 @@ impl Design<'_> {
                 .map(|cause| format!("Requests may fail while pods are replaced, because {cause}.")),
         );
         if self.workload.inspection_obstacle.is_none() && container::is_jvm_without_tmp(self.workload) {
-            lines.push("Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add --ignore heap.".into());
+            let warning = "Warning: the heap of a JVM can't be measured with a read-only /tmp, so the run would be inconclusive. Mount an emptyDir at /tmp, or add ";
+            lines.push(self.word(&advice![warning, TestOption::Ignore.list(&["heap"]), "."]));
         }
         if !self.has_log_monitor() {
             lines.push(format!("The test searches no logs, because it can follow at most {MAX_LOGGED_REPLICAS} pods."));
@@ -179,11 +256,11 @@ impl Design<'_> {
 
     /// Returns a sentence for each reason why operations of the description are left out.
     fn describe_omissions(&self) -> Vec<String> {
-        let describe = |(reason, operations): (&String, &Vec<String>)| {
+        let describe = |(Exclusion { reason, .. }, operations): (&Exclusion, &Vec<String>)| {
             let named = operations[..operations.len().min(MAX_NAMED)].join(", ");
             let others = operations.len().saturating_sub(MAX_NAMED);
             let others = if others == 0 { String::new() } else { format!(" and {others} more") };
-            format!("The load leaves out {named}{others}, because {reason}.")
+            format!("The load leaves out {named}{others}, because {}.", self.word(reason))
         };
         self.traffic.iter().flat_map(|traffic| &traffic.omissions).map(describe).collect()
     }
@@ -192,7 +269,7 @@ impl Design<'_> {
     pub(crate) fn list_omissions(&self) -> Vec<String> {
         let omissions = self.traffic.iter().flat_map(|traffic| &traffic.omissions);
         let long = omissions.filter(|(_, operations)| operations.len() > MAX_NAMED);
-        let list = |(reason, operations): (&String, &Vec<String>)| {
+        let list = |(Exclusion { reason, .. }, operations): (&Exclusion, &Vec<String>)| {
             let items: Vec<String> = operations.iter().map(|operation| format!("  {operation}")).collect();
             [vec![format!("The load leaves these out, because {reason}:")], items].concat()
         };
@@ -202,13 +279,13 @@ impl Design<'_> {
     fn describe_faults(&self) -> Vec<String> {
         let mut lines = Vec::new();
         if self.options.faults.is_empty() && self.release.is_some() && self.has_load() {
-            lines.push("To also test aborted requests and outages of what the pods call, add --faults all.".into());
+            lines.push(self.word(&advice![
+                "To also test aborted requests and outages of what the pods call, add ",
+                TestOption::Faults.list(&["all"]),
+                "."
+            ]));
         }
-        if !self.workload.can_restart() {
-            lines.push(
-                "The test has no rolling restart, because a change of the template doesn't replace all pods.".into(),
-            );
-        }
+
         if !self.faults.clients().is_empty() {
             lines.push(
                 "Caution: the clients that misbehave also cause work in the databases that the pods share with others."
@@ -230,18 +307,21 @@ impl Design<'_> {
         if workload.script.is_some() {
             actions.push("runs your script".to_owned());
         }
-        if self.traffic.as_ref().is_ok_and(|traffic| traffic.own_service.is_some()) {
+        if self.has_own_service() {
             actions.push("creates a Service for that time, which selects only these pods".into());
         }
         if self.inspects() {
-            let signal = if self.options.no_signals { "without signals" } else { "with a signal to a JVM or Node.js" };
-            actions.push(format!("inspects the pods, {signal}"));
+            actions.push(match container::name_signaled_runtime(workload) {
+                _ if self.options.no_signals => "inspects the pods, without signals".into(),
+                Some(runtime) => format!("inspects the pods, with a signal to {runtime}"),
+                None => "inspects the pods".into(),
+            });
         }
-        if self.keep_alive_traffic().is_some_and(|traffic| traffic.load_balancer.is_some()) {
+        if self.keeps_connections_idle() {
             actions.push("leaves two connections to each pod idle for a minute".into());
         }
         if !faults.repeated.is_empty() {
-            let names = faults::names(&[faults.clients(), faults.network()].concat());
+            let names = experiments::names(&[faults.clients(), faults.network()].concat());
             actions.push(format!("injects the faults {names} into {}", words::counted(self.max_targets(), "pod")));
             if faults.outage.is_some() {
                 let Outages { count, seconds } = self.times.outages;

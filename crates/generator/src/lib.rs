@@ -6,17 +6,21 @@
 mod budgets;
 mod container;
 mod design;
+mod experiments;
 mod faults;
 mod hints;
 mod load_balancers;
 mod neighbors;
 pub mod openapi;
 mod options;
+mod parts;
 mod policies;
 mod ports;
 mod quota;
+mod refusal;
 mod release;
 mod requests;
+mod selection;
 mod slips;
 mod spec;
 #[cfg(test)]
@@ -31,7 +35,8 @@ pub mod yaml;
 use design::Design;
 use soak_api::{
     SoakRunSpec,
-    spec::test::{SCHEDULER_ACCOUNT, TestOptions, WorkloadKind, name_fields},
+    advice::Author,
+    spec::test::{SCHEDULER_ACCOUNT, TestOptions, WorkloadKind},
     status::test_plan::TestPlan,
 };
 
@@ -39,27 +44,14 @@ pub use design::short_name;
 pub use hints::describe_plan;
 pub use load_balancers::{Route, Routes};
 pub use options::{check_fault, check_options, check_pattern, check_test};
+pub use refusal::Refusal;
 pub use workload::{NetworkMode, Pods, Script, Tool, Workload};
-
-/// Reason why a workload can't have a test with some options. It names options as the command does.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct Refusal(pub String);
-
-impl Refusal {
-    /// Returns the same for a user who has written `spec.test`.
-    pub fn in_spec(&self) -> soak_plan::PlanError {
-        let message = name_fields(&self.0);
-        match message.split_once(": ").filter(|_| self.0.starts_with("--")) {
-            Some((field, problem)) => soak_plan::PlanError::new(field, problem),
-            None => soak_plan::PlanError::new("spec.test", message),
-        }
-    }
-}
 
 /// Circumstances of a soak that its options don't say.
 #[derive(Clone, Debug, Default)]
 pub struct Setting {
+    /// Who reads its plan. Only a test must have all parts that apply.
+    pub author: Author,
     /// Name of its service account. Unset for a manifest that has its own.
     pub service_account: Option<String>,
     /// Cron schedule that starts the manifest.
@@ -84,9 +76,9 @@ pub struct Soak {
 
 impl Soak {
     pub fn new(workload: &Workload, options: &TestOptions, setting: &Setting) -> Result<Self, Refusal> {
-        let design = Design::new(workload, options, setting).map_err(Refusal)?;
-        let (spec, comments) = spec::build(&design);
-        let plan = design.plan();
+        let design = Design::new(workload, options, setting)?;
+        let spec::Built { spec, comments, parts } = spec::build(&design);
+        let plan = design.plan(parts);
         let hints = [describe_plan(&plan), design.commands()].concat();
         let title = format!("Soak of {} {} in namespace {}.", workload.kind, workload.name, workload.namespace);
         let comment = |line: &String| format!("# {}\n", yaml::on_one_line(line));

@@ -3,57 +3,71 @@
 use regex::RegexBuilder;
 
 use crate::{
-    Refusal, TestOptions, Workload, faults,
+    Refusal, TestOptions, Workload,
     requests::{Varying, find_placeholders},
+    selection::{self, Selection},
     slips,
 };
 use soak_api::spec::{
     criteria::MAX_ACCEPTED_CHANGES,
     test::{Method, TestSpec},
 };
+use soak_api::{advice, advice::TestOption};
 
 /// Maximum number and length of the exceptions of a monitor.
 const MAX_IGNORED: usize = 16;
 const MAX_IGNORED_BYTES: usize = 160;
 /// Times for a recovery. The load must be healthy for 5 seconds of them, and a step has 30 minutes.
 const RECOVERY_SECONDS: std::ops::RangeInclusive<u64> = 10..=1_200;
+/// Maximum number of expected statuses.
+const MAX_STATUSES: usize = 8;
 /// Maximum size of a compiled pattern.
 const MAX_PATTERN_BYTES: usize = 1 << 20;
 
 /// Checks what doesn't depend on the workload.
 pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
-    for (option, values) in [("--ignore", &options.ignore), ("--ignore-log", &options.ignore_log)] {
+    for (option, values) in [(TestOption::Ignore, &options.ignore), (TestOption::IgnoreLog, &options.ignore_log)] {
         if values.len() > MAX_IGNORED || values.iter().any(|value| value.len() > MAX_IGNORED_BYTES) {
-            return Err(Refusal(format!(
-                "{option}: must be given at most {MAX_IGNORED} times, with at most {MAX_IGNORED_BYTES} bytes"
-            )));
+            return Err(Refusal::invalid(
+                option,
+                format!("must be given at most {MAX_IGNORED} times, with at most {MAX_IGNORED_BYTES} bytes"),
+            ));
         }
     }
     for pattern in &options.ignore_log {
-        check_pattern(pattern).map_err(|problem| Refusal(format!("--ignore-log: {problem}")))?;
+        check_pattern(pattern).map_err(|problem| Refusal::invalid(TestOption::IgnoreLog, problem))?;
     }
     if options.accept.len() > MAX_ACCEPTED_CHANGES {
-        return Err(Refusal(format!("--accept: must be given at most {MAX_ACCEPTED_CHANGES} times")));
+        return Err(Refusal::invalid(
+            TestOption::Accept,
+            format!("must be given at most {MAX_ACCEPTED_CHANGES} times"),
+        ));
     }
     if !options.accept.is_empty() && options.new_image.is_none() {
-        return Err(Refusal("--accept: requires --new-image".into()));
+        return Err(Refusal::invalid(TestOption::Accept, advice!["requires ", TestOption::NewImage]));
     }
     let is_percentage = |text: &String| {
         text.strip_suffix('%').and_then(|number| number.parse().ok()).is_some_and(|it: f64| (0.0..100.0).contains(&it))
     };
     if !options.max_failure_rate.as_ref().is_none_or(is_percentage) {
-        return Err(Refusal("--max-failure-rate: must be a percentage below 100%, such as 0.1%".into()));
+        return Err(Refusal::invalid(TestOption::MaxFailureRate, "must be a percentage below 100%, such as 0.1%"));
     }
     if options.max_latency.is_some_and(|limit| limit.as_std().is_zero()) {
-        return Err(Refusal("--max-latency: must be positive, such as 500ms".into()));
+        return Err(Refusal::invalid(TestOption::MaxLatency, "must be positive, such as 500ms"));
     }
     if options.recovery_timeout.is_some_and(|time| !RECOVERY_SECONDS.contains(&time.as_std().as_secs())) {
-        return Err(Refusal("--recovery-timeout: must be from 10s to 20m".into()));
+        return Err(Refusal::invalid(TestOption::RecoveryTimeout, "must be from 10s to 20m"));
     }
-    if !options.faults.is_empty() {
-        faults::select(&options.faults).map_err(Refusal)?;
+    if options.expected_status.len() > MAX_STATUSES
+        || options.expected_status.iter().any(|status| !(300..500).contains(status))
+    {
+        return Err(Refusal::invalid(
+            TestOption::ExpectStatus,
+            format!("must be at most {MAX_STATUSES} statuses from 300 to 499"),
+        ));
     }
-    slips::check(options).map_err(Refusal)
+    Selection::new(&options.faults, false).resolve()?;
+    slips::check(options)
 }
 
 /// Checks a test without its workload. The parser of the command line has the same rules for its options.
@@ -61,38 +75,49 @@ pub fn check_test(test: &TestSpec) -> Result<(), Refusal> {
     let TestSpec { options, openapi, k6, locust, .. } = test;
     let (has_openapi, has_script) = (openapi.is_some(), k6.is_some() || locust.is_some());
     let of_requests = [
-        ("--path", !options.paths.is_empty()),
-        ("--rate", options.rate.is_some()),
-        ("--token-from", options.token_from.is_some()),
-        ("--header-from", !options.headers_from.is_empty()),
-        ("--openapi", has_openapi),
-        ("--locust", k6.is_some() && locust.is_some()),
+        (TestOption::Path, !options.paths.is_empty()),
+        (TestOption::Rate, options.rate.is_some()),
+        (TestOption::ExpectStatus, !options.expected_status.is_empty()),
+        (TestOption::TokenFrom, options.token_from.is_some()),
+        (TestOption::HeaderFrom, !options.headers_from.is_empty()),
+        (TestOption::Openapi, has_openapi),
+        (TestOption::Locust, k6.is_some() && locust.is_some()),
     ];
     if let Some((option, _)) = of_requests.iter().find(|(_, is_set)| *is_set && has_script) {
-        return Err(Refusal(format!("{option}: must not be set together with a script")));
+        return Err(Refusal::invalid(*option, "must not be set together with a script"));
     }
     let of_operations = [
-        ("--methods", !options.methods.is_empty()),
-        ("--include", !options.include.is_empty()),
-        ("--exclude", !options.exclude.is_empty()),
-        ("--base-path", options.base_path.is_some()),
-        ("--parameter", !options.parameters.is_empty() && options.paths.is_empty()),
+        (TestOption::Methods, !options.methods.is_empty()),
+        (TestOption::Include, !options.include.is_empty()),
+        (TestOption::Exclude, !options.exclude.is_empty()),
+        (TestOption::BasePath, options.base_path.is_some()),
+        (TestOption::Parameter, !options.parameters.is_empty() && options.paths.is_empty()),
     ];
     if let Some((option, _)) = of_operations.iter().find(|(_, is_set)| *is_set && !has_openapi) {
-        return Err(Refusal(format!("{option}: requires --openapi")));
+        return Err(Refusal::invalid(*option, advice!["requires ", TestOption::Openapi]));
     }
     if options.image.is_some() && !has_script {
-        return Err(Refusal("--image: requires --k6 or --locust; to test a release, use --new-image".into()));
+        return Err(Refusal::invalid(
+            TestOption::Image,
+            advice![
+                "requires ",
+                TestOption::K6,
+                " or ",
+                TestOption::Locust,
+                "; to test a release, use ",
+                TestOption::NewImage
+            ],
+        ));
     }
     if openapi.as_ref().is_some_and(|it| it.path.is_some() == it.config_map_key_ref.is_some()) {
-        return Err(Refusal("--openapi: must have exactly one of path and configMapKeyRef".into()));
+        return Err(Refusal::invalid(TestOption::Openapi, "must have exactly one of path and configMapKeyRef"));
     }
     check_options(options)
 }
 
 /// Checks one item of `--faults`, and returns it.
 pub fn check_fault(name: &str) -> Result<String, String> {
-    faults::find(name.trim().trim_start_matches('-')).map(|_| name.to_owned())
+    selection::find(name.trim().trim_start_matches('-')).map(|_| name.to_owned())
 }
 
 /// Checks a value of `--ignore-log`, and returns it.

@@ -9,8 +9,9 @@ use k8s_openapi::{
 use kube::{ResourceExt, core::SelectorExt};
 use serde_json::{Value, json};
 
-use crate::{TestOptions, Workload};
+use crate::{Refusal, TestOptions, Workload};
 use soak_api::{
+    advice::TestOption,
     names::label,
     spec::{load::default_resources, selector},
     text,
@@ -53,7 +54,7 @@ pub(crate) fn worker_template(workload: &Workload, options: &TestOptions) -> Opt
 }
 
 /// Refuses labels with which the workers would get the requests of a Service, or count as pods of a workload.
-pub(crate) fn check_worker_labels(workload: &Workload, options: &TestOptions) -> Result<(), String> {
+pub(crate) fn check_worker_labels(workload: &Workload, options: &TestOptions) -> Result<(), Refusal> {
     let labels: BTreeMap<String, String> =
         options.worker_labels.iter().map(|it| (it.name.clone(), it.value.clone())).collect();
     let services = workload.services.iter().filter_map(|service| {
@@ -70,8 +71,11 @@ pub(crate) fn check_worker_labels(workload: &Workload, options: &TestOptions) ->
     for (name, selector) in services.chain(controllers).chain(budgets) {
         let Ok(selector) = selector::parse(&selector) else { continue };
         if selector.matches(&labels) && !selector.matches(&BTreeMap::new()) {
-            return Err(format!(
-                "--worker-label: the {name} would take the pods of the load for its own, because it selects {selector}; give one of these labels another value"
+            return Err(Refusal::invalid(
+                TestOption::WorkerLabel,
+                format!(
+                    "the {name} would take the pods of the load for its own, because it selects {selector}; give one of these labels another value"
+                ),
             ));
         }
     }

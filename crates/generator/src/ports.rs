@@ -7,6 +7,10 @@ use k8s_openapi::{
 use kube::ResourceExt;
 
 use crate::{Workload, container, neighbors};
+use soak_api::{
+    advice,
+    advice::{Advice, TestOption},
+};
 
 /// Words in the names of ports and Services for monitoring.
 const MONITORING: [&str; 17] = [
@@ -75,21 +79,39 @@ pub(crate) struct Port<'a> {
     pub(crate) target: i32,
 }
 
-/// Reason why no port gets the load.
-#[derive(Debug, thiserror::Error)]
+/// Reason why no port gets the load. Each has the list of the ports in question.
+#[derive(Debug)]
 pub(crate) enum NoPort {
-    #[error("{0}")]
-    Missing(String),
+    NoService,
+    Unknown {
+        name: String,
+        ports: String,
+    },
+    NotForClients(String),
     /// The workload has clients, but they can use any of these ports.
-    #[error("several ports can be for clients; choose one of {0} with --port")]
     Ambiguous(String),
+}
+
+impl NoPort {
+    pub(crate) fn describe(&self) -> Advice {
+        match self {
+            Self::NoService => "no Service selects the pods".into(),
+            Self::Unknown { name, ports } => format!("no Service has the port {name}; the ports are {ports}").into(),
+            Self::NotForClients(ports) => {
+                advice![format!("no port seems to be for clients; choose one of {ports} with "), TestOption::Port]
+            }
+            Self::Ambiguous(ports) => {
+                advice![format!("several ports can be for clients; choose one of {ports} with "), TestOption::Port]
+            }
+        }
+    }
 }
 
 /// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.
 pub(crate) fn choose<'a>(workload: &'a Workload, requested: Option<&str>, has_paths: bool) -> Result<Port<'a>, NoPort> {
     let all = find_all(workload);
     if all.is_empty() {
-        return Err(NoPort::Missing("no Service selects the pods".into()));
+        return Err(NoPort::NoService);
     }
     let is_candidate = |port: &Port<'_>| match requested {
         Some(name) => port.has_name(name),
@@ -100,10 +122,10 @@ pub(crate) fn choose<'a>(workload: &'a Workload, requested: Option<&str>, has_pa
         (port.rank(has_paths), neighbors::find(workload, port).is_some(), port.service.name_any() != workload.name)
     });
     let Some(best) = candidates.first().copied() else {
-        return Err(NoPort::Missing(match requested {
-            Some(name) => format!("no Service has the port {name}; the ports are {}", list(&all)),
-            None => format!("no port seems to be for clients; choose one of {} with --port", list(&all)),
-        }));
+        return Err(match requested {
+            Some(name) => NoPort::Unknown { name: name.into(), ports: list(&all) },
+            None => NoPort::NotForClients(list(&all)),
+        });
     };
     candidates.retain(|port| port.rank(has_paths) == best.rank(has_paths));
     if requested.is_none() && candidates.iter().any(|port| port.target != best.target) {

@@ -95,9 +95,13 @@ pub(crate) fn find_shortages(design: &Design<'_>) -> Vec<String> {
 fn count_needed(design: &Design<'_>, room: Room) -> (f64, String) {
     let Design { workload, faults, release, .. } = design;
     let times = |count: u64, pod: &PodSpec| f64::from(u32::try_from(count).unwrap_or(u32::MAX)) * room.of(pod);
-    let workers = times(design.workers().into(), &worker(design, workload.script.is_some()));
+    // A mesh adds its container to these pods too.
+    let admitted = workload.admitted_worker.clone().and_then(Result::ok).map(|spec| *spec);
+    let workers =
+        times(design.workers().into(), &admitted.clone().unwrap_or_else(|| worker(design, workload.script.is_some())));
     let targets = if faults.clients().is_empty() { 0 } else { design.max_targets() };
-    let clients = times(targets, &worker(design, false));
+    let clients =
+        times(targets, &admitted.filter(|_| workload.script.is_none()).unwrap_or_else(|| worker(design, false)));
     let has_rollout = (faults.restart.is_some() || release.is_some()) && workload.needs_extra_pod();
     let extra_pod = workload.running_pod().filter(|_| has_rollout).map_or(0.0, |pod| room.of(pod));
     // The clients of faults have ended before a rollout starts.

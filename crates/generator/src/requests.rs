@@ -5,9 +5,9 @@ use std::{collections::BTreeSet, sync::LazyLock};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use regex::Regex;
 
-use crate::{TestOptions, options::OptionsExt};
+use crate::{Refusal, TestOptions, options::OptionsExt};
 use soak_analysis::load::MAX_NAMES;
-use soak_api::text;
+use soak_api::{advice::TestOption, text};
 use soak_load_config::escape;
 
 /// Characters that the path of a probe can have, but a URL can't.
@@ -87,7 +87,7 @@ impl Requests {
     }
 
     /// Adds the request for a value of `--path`. Its placeholders get the values of `--parameter`, and `{n}` and `{uuid}` vary.
-    pub(crate) fn add_path(&mut self, name: &str, path: &str, options: &TestOptions) -> Result<(), String> {
+    pub(crate) fn add_path(&mut self, name: &str, path: &str, options: &TestOptions) -> Result<(), Refusal> {
         let mut request = HttpRequest { name: name.to_owned(), path: encode_path(path), ..HttpRequest::default() };
         for (placeholder, name) in find_placeholders(path) {
             let varying = match options.values_of_placeholder(name) {
@@ -105,7 +105,9 @@ impl Requests {
             if !matches!(varying, Varying::Choice(_)) {
                 request.expectation = Expectation::NoServerError;
             }
-            let too_many = || format!("--parameter: a load has at most {MAX_VARIABLES} values that vary");
+            let too_many = || {
+                Refusal::invalid(TestOption::Parameter, format!("a load has at most {MAX_VARIABLES} values that vary"))
+            };
             request.path = request.path.replace(placeholder, &self.refer_to(varying).ok_or_else(too_many)?);
         }
         self.add(HttpRequest { title: format!("GET {path}"), ..request });

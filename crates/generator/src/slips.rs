@@ -5,70 +5,95 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use crate::{
-    TestOptions,
+    Refusal, TestOptions,
     options::{OptionsExt, parse_range},
     requests::find_placeholders,
 };
+use soak_api::{
+    advice,
+    advice::{Advice, TestOption},
+};
 
-/// Patterns for a path without its query, each with the advice for it. `$1` is the first group.
-static SLIPS: LazyLock<[(Regex, &str); 6]> = LazyLock::new(|| {
-    [
-        (
-            r"^/?(?i:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\s+(/\S*)",
-            "must have no method, as in $1; the load sends GET, and other methods need --openapi with --methods",
-        ),
-        (
-            r"^/?(?i:https?)://[^/]*(/.*)?$",
-            "must be a path such as /items/1, not a URL; the load goes to the Service of the workload",
-        ),
-        (r"^[\w.-]+:\d+(/.*)?$", "must be a path such as /items/1, without a host; choose the port with --port"),
-        (r"/:([A-Za-z_]\w*)(?:/|$)", "must have {$1} for a value that --parameter $1=1..100 gives, or %3A for a colon"),
-        (
-            r"/<(?:\w+:)?([A-Za-z_]\w*)>",
-            "must have {$1} for a value that --parameter $1=1..100 gives, or %3C for a bracket",
-        ),
-        (r",\s*/", "must be one path; repeat the option for several, or write %2C for a comma"),
-    ]
-    .map(|(pattern, advice)| (Regex::new(pattern).expect("the patterns are constant"), advice))
+/// Advice for the first group of a pattern.
+type Advise = fn(&str) -> Advice;
+
+/// Patterns for a path without its query, each with the advice for it.
+static SLIPS: LazyLock<[(Regex, Advise); 6]> = LazyLock::new(|| {
+    let slips: [(&str, Advise); 6] = [
+        (r"^/?(?i:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\s+(/\S*)", |path| {
+            advice![
+                format!("must have no method, as in {path}; the load sends GET, and other methods need "),
+                TestOption::Openapi,
+                " with ",
+                TestOption::Methods
+            ]
+        }),
+        (r"^/?(?i:https?)://[^/]*(/.*)?$", |_| {
+            "must be a path such as /items/1, not a URL; the load goes to the Service of the workload".into()
+        }),
+        (r"^[\w.-]+:\d+(/.*)?$", |_| {
+            advice!["must be a path such as /items/1, without a host; choose the port with ", TestOption::Port]
+        }),
+        (r"/:([A-Za-z_]\w*)(?:/|$)", |name| {
+            advice![format!("must have {{{name}}} for a value that "), give_values(name), " gives, or %3A for a colon"]
+        }),
+        (r"/<(?:\w+:)?([A-Za-z_]\w*)>", |name| {
+            advice![
+                format!("must have {{{name}}} for a value that "),
+                give_values(name),
+                " gives, or %3C for a bracket"
+            ]
+        }),
+        (r",\s*/", |_| "must be one path; repeat the option for several, or write %2C for a comma".into()),
+    ];
+    slips.map(|(pattern, advise)| (Regex::new(pattern).expect("the patterns are constant"), advise))
 });
+
 /// Values that are meant as a range.
 static RANGE: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^\s*(?:-?\d+\s*\.{2,}=?\s*(?:-?\d+)?|\.{2,}-?\d+)\s*$").expect("the pattern is constant")
 });
 
 /// Returns an error for the first slip.
-pub(crate) fn check(options: &TestOptions) -> Result<(), String> {
+pub(crate) fn check(options: &TestOptions) -> Result<(), Refusal> {
     for path in &options.paths {
         if let Some(advice) = find_in_path(path, options) {
-            return Err(format!("--path: `{path}` {advice}"));
+            return Err(Refusal::invalid(TestOption::Path, advice![format!("`{path}` "), advice]));
         }
     }
     for parameter in options.parameters.iter().filter(|it| RANGE.is_match(&it.value)) {
         let (name, value) = (&parameter.name, &parameter.value);
         if parse_range(value).is_none() {
-            return Err(format!(
-                "--parameter: `{value}` must be a range with the lower end first, as in {name}=1..100"
+            return Err(Refusal::invalid(
+                TestOption::Parameter,
+                format!("`{value}` must be a range with the lower end first, as in {name}=1..100"),
             ));
         }
         if options.parameters.iter().filter(|it| it.name == *name).count() > 1 {
-            return Err(format!("--parameter: the range `{value}` must be the only value of {name}"));
+            return Err(Refusal::invalid(
+                TestOption::Parameter,
+                format!("the range `{value}` must be the only value of {name}"),
+            ));
         }
     }
     Ok(())
 }
 
 /// Returns the advice for a path with a slip. A query can have anything, such as a URL or the braces of GraphQL.
-fn find_in_path(path: &str, options: &TestOptions) -> Option<String> {
+fn find_in_path(path: &str, options: &TestOptions) -> Option<Advice> {
     let path = path.split_once('?').map_or(path, |(path, _)| path).trim();
-    for (pattern, advice) in SLIPS.iter() {
+    for (pattern, advise) in SLIPS.iter() {
         if let Some(found) = pattern.captures(path) {
-            let mut expanded = String::new();
-            found.expand(advice, &mut expanded);
-            return Some(expanded);
+            return Some(advise(found.get(1).map_or("", |group| group.as_str())));
         }
     }
     let (_, name) = find_placeholders(path).find(|(_, name)| options.values_of_placeholder(name).is_none())?;
-    Some(format!("must have values for {{{name}}}, as with --parameter {name}=1..100, or %7B for a brace"))
+    Some(advice![format!("must have values for {{{name}}}, as with "), give_values(name), ", or %7B for a brace"])
+}
+
+/// Returns an example of the option that gives a placeholder its values.
+pub(crate) fn give_values(name: &str) -> Advice {
+    TestOption::Parameter.set(format!("{name}=1..100"))
 }
 
 #[cfg(test)]
@@ -78,6 +103,7 @@ mod tests {
 
     fn check_path(path: &str, parameters: &str) -> Result<(), String> {
         check(&TestOptions { paths: vec![path.into()], parameters: values(parameters), ..TestOptions::default() })
+            .map_err(|refusal| refusal.to_string())
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "examples and snapshots are files")]
 
+mod evidence;
 mod harm;
 mod namespaces;
 mod ordinary_setups;
@@ -13,13 +14,17 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::{workload::Strategy, *};
-use soak_api::spec::test::{NamedValue, WorkloadRef};
+use soak_api::{
+    findings::ExperimentKind,
+    spec::test::{NamedValue, WorkloadRef},
+    status::test_plan::PartKind,
+};
 use soak_plan::Plan;
 
-const MANIFEST: Setting = Setting { service_account: None, schedule: None, has_baseline: false };
+const MANIFEST: Setting = Setting { author: Author::Run, service_account: None, schedule: None, has_baseline: false };
 
 fn test() -> Setting {
-    Setting { service_account: Some("soak-test".into()), ..MANIFEST }
+    Setting { author: Author::Command, service_account: Some("soak-test".into()), ..MANIFEST }
 }
 
 fn nightly() -> Setting {
@@ -137,7 +142,7 @@ pub(crate) fn manifest(workload: &Workload, options: &TestOptions) -> String {
 }
 
 pub(crate) fn refusal(workload: &Workload, options: &TestOptions) -> String {
-    Soak::new(workload, options, &MANIFEST).err().expect("the soak is refused").0
+    Soak::new(workload, options, &MANIFEST).err().expect("the soak is refused").to_string()
 }
 
 #[test]
@@ -327,13 +332,10 @@ fn large_workload_has_same_targets_in_each_cycle() {
 fn soak_and_verdict_say_which_faults_are_left_out() {
     let refused = NetworkMode::Impossible("the cluster refuses ${it}".into());
     let cases = [
-        (
-            Workload { network_mode: refused, ..shop() },
-            "the faults stall, reset, dead-connections, outage (because the cluster refuses ${it})",
-        ),
+        (Workload { network_mode: refused, ..shop() }, "the network faults (because the cluster refuses ${it})"),
         (Workload { inspection_obstacle: Some("x".into()), ..shop() }, "what faults leave behind (because x)"),
         (example("redis"), "the faults burst, abort, unknown-paths (because the port is not known to speak HTTP"),
-        (Workload { services: Vec::new(), ..shop() }, "(because no load could show a recovery)"),
+        (Workload { services: Vec::new(), ..shop() }, "the load (because no Service selects the pods)"),
     ];
     for (workload, part) in cases {
         let (run, hints) = generate(&workload, &with_faults("all", None));
@@ -455,15 +457,15 @@ fn undecided_port_is_named_and_options_choose() {
 fn single_pod_must_answer_before_and_after_its_replacement() {
     let (run, hints) = generate(&example("redis"), &options("5m"));
     let phases: Vec<&Value> = run["spec"]["phases"].as_array().unwrap().iter().map(|phase| &phase["name"]).collect();
-    assert_eq!(phases, ["serve", "replace", "recovered"]);
-    assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phase": "replace"}));
+    assert_eq!(phases, ["serve", "restart", "kill", "recovered"]);
+    assert_eq!(run["spec"]["criteria"]["checks"][0]["outside"], json!({"phases": ["restart", "kill"]}));
     assert!(hints.contains("only one pod"), "{hints}");
 }
 
 #[test]
 fn worker_is_judged_by_its_log_and_gets_no_warning_about_requests() {
     let (run, hints) = generate(&example("no-queue"), &options("5m"));
-    assert!(hints.contains("tests no work") && !hints.contains("requests"), "{hints}");
+    assert!(hints.contains("leaves out the load") && !hints.contains("requests"), "{hints}");
     let patterns: Vec<String> = typed(run["spec"]["monitors"][3]["podLogs"]["patterns"].clone());
     let patterns = regex::RegexSet::new(patterns).unwrap();
     for error in [r#"{"level":"error"}"#, "level=error", r#"{"level":50}"#, "12:00 ERROR a", "E1231 1", "Error: a"] {
@@ -491,7 +493,7 @@ fn wrong_arguments_name_cure() {
     let error = |options: TestOptions| refusal(&shop(), &options);
     assert_eq!(error(options("30s")), "--duration: must be at least 2m");
     let schedule = Setting { schedule: Some("nightly".into()), ..MANIFEST };
-    assert!(Soak::new(&shop(), &options("5m"), &schedule).err().unwrap().0.starts_with("--schedule: "));
+    assert!(Soak::new(&shop(), &options("5m"), &schedule).err().unwrap().to_string().starts_with("--schedule: "));
     for valid in ["deployment/a", "deploy/a", "deployments.apps/a", "sts/a", "StatefulSet/a", "ds/a"] {
         assert!(valid.parse::<WorkloadRef>().is_ok(), "{valid}");
     }

@@ -5,11 +5,11 @@
 //!
 //! A long duration mostly goes to the calm start, in which slow leaks show. The outages of single dependencies follow the first cycle.
 
-use crate::faults::{Fault, Faults};
+use crate::{experiments::Experiment, faults::Faults};
 use soak_api::{Duration, findings::Dependency};
 
 /// Estimated duration of the restart and the killed pod, in seconds.
-const DISRUPTION_SECONDS: u64 = 45;
+pub(crate) const DISRUPTION_SECONDS: u64 = 45;
 /// Time for which the pods serve the load before the first fault, and before the first one of the network, in seconds.
 const START_SECONDS: u64 = 130;
 const UNBROKEN_SECONDS: u64 = 330;
@@ -32,7 +32,7 @@ const MAX_NETWORK_FAULTS: u64 = 45;
 const REPETITIONS: u64 = 3;
 
 /// Number of dependencies that fail alone in a short soak, and the duration in seconds from which a soak is long.
-const FEW_OUTAGES: u64 = 3;
+pub(crate) const FEW_OUTAGES: u64 = 3;
 const LONG_SECONDS: u64 = 3_600;
 /// Time that an outage needs for its start and for the recovery, in seconds.
 const OUTAGE_OVERHEAD: u64 = 12;
@@ -106,7 +106,7 @@ struct Needs {
 impl Needs {
     fn new(faults: &Faults, is_release: bool) -> Self {
         let periods = if is_release { RELEASE } else { ONE_VERSION };
-        let sum = |faults: Vec<&Fault>| faults.iter().map(|fault| fault.seconds).sum::<u64>();
+        let sum = |faults: Vec<&Experiment>| faults.iter().map(|fault| fault.seconds).sum::<u64>();
         let (clients, network) = (sum(faults.clients()), sum(faults.network()));
         let cycle = clients + network + if network == 0 { 0 } else { RECONNECT_SECONDS };
         let pause = if cycle == 0 { 0 } else { PAUSE_SECONDS };
@@ -174,6 +174,24 @@ impl Timetable {
         let rest_seconds = if has_rest { calm.min(needs.calm).saturating_sub(START_SECONDS) } else { 0 };
         let serve_seconds = (calm - rest_seconds) / needs.periods.count;
         Ok(Self { cycles, serve_seconds, rest_seconds, calm_end, outages: Outages::default(), total_seconds })
+    }
+
+    /// Returns the shortest duration in seconds.
+    pub(crate) fn minimum(faults: &Faults, is_release: bool) -> u64 {
+        Needs::new(faults, is_release).minimum()
+    }
+
+    /// Returns the shortest duration above this one that has room for an outage of some seconds.
+    pub(crate) fn minimum_with_outage(&self, seconds: u64, faults: &Faults, is_release: bool) -> Duration {
+        let has_room = |duration: &Duration| {
+            Self::new(Some(*duration), faults, is_release).is_ok_and(|mut times| {
+                times.fit_outages(seconds, faults, is_release);
+                times.outages.count > 0
+            })
+        };
+        let mut durations =
+            (self.total_seconds / 60 + 1..LONG_SECONDS / 60).map(|minutes| Duration::from_secs(60 * minutes));
+        durations.find(has_room).unwrap_or(Duration::from_secs(LONG_SECONDS))
     }
 
     /// Makes the default duration longer by a few outages of some seconds.

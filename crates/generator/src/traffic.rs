@@ -4,18 +4,39 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use crate::{
-    TestOptions, Workload, load_balancers,
+    Refusal, TestOptions, Workload, load_balancers,
     neighbors::{self, OwnService},
     openapi::{self, Document, Omissions},
     options::OptionsExt,
-    ports::{Port, Protocol},
+    ports::{NoPort, Port, Protocol},
     requests::{Expectation, HttpRequest, MAX_REQUESTS, Requests, encode_path},
+};
+use soak_api::{
+    advice,
+    advice::{Advice, TestOption},
 };
 
 /// Highest limit of the latency, in seconds. A request ends after twice that time.
 const MAX_SECONDS: i32 = 5;
 /// Name of the only request of a load.
 const ONLY_NAME: &str = "request";
+
+/// Reason why a soak has no built-in load.
+#[derive(Debug)]
+pub(crate) enum NoLoad {
+    /// The user has set the rate to zero.
+    Unwanted,
+    NoPort(NoPort),
+}
+
+impl NoLoad {
+    pub(crate) fn describe(&self) -> Advice {
+        match self {
+            Self::Unwanted => advice![TestOption::Rate, " is 0"],
+            Self::NoPort(problem) => problem.describe(),
+        }
+    }
+}
 
 /// Requests to a Service.
 #[derive(Debug)]
@@ -61,13 +82,13 @@ pub(crate) enum Request {
 
 impl Traffic {
     /// Returns the request of the port's probe. Paths and a description replace it, and mean that the port speaks HTTP.
-    pub(crate) fn new(workload: &Workload, port: &Port<'_>, options: &TestOptions, run: &str) -> Result<Self, String> {
+    pub(crate) fn new(workload: &Workload, port: &Port<'_>, options: &TestOptions, run: &str) -> Result<Self, Refusal> {
         let (protocol, probe, description) = (port.protocol(), port.probe(), workload.description.as_ref());
         let neighbor = neighbors::find(workload, port).map(ResourceExt::name_any);
         let own_service = (neighbor.is_some() && options.new_image.is_some())
             .then(|| OwnService::new(workload, port, format!("soak-{run}")))
             .transpose()
-            .map_err(|problem| format!("--new-image: {problem}"))?;
+            .map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
         let address = own_service.as_ref().map_or_else(|| port.address(), |it| format!("{}:{}", it.name, it.port));
         let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
         let (mut requests, omissions) = read_requests(options, description)?;
@@ -102,7 +123,10 @@ impl Traffic {
             }
         };
         if matches!(request, Request::Tcp) && !options.secret_headers().is_empty() {
-            return Err(format!("credentials need HTTP, but {address} is not known to speak it; add --path"));
+            return Err(Refusal::Impossible(advice![
+                format!("credentials need HTTP, but {address} is not known to speak it; add "),
+                TestOption::Path
+            ]));
         }
         Ok(Self {
             has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
@@ -122,35 +146,6 @@ impl Traffic {
 
     pub(crate) const fn is_tcp(&self) -> bool {
         matches!(self.request, Request::Tcp)
-    }
-
-    /// Returns a sentence that lets the user check the choice.
-    pub(crate) fn describe(&self) -> String {
-        let Self { address, base_url, .. } = self;
-        match &self.request {
-            Request::Http { requests, .. } => match &requests.all[..] {
-                [HttpRequest { path, method: None, .. }] => {
-                    format!("The load sends GET {base_url}{path}. To change that, use --port and --path.")
-                }
-                all if !self.omissions.is_empty() => {
-                    let omitted: usize = self.omissions.values().map(Vec::len).sum();
-                    format!(
-                        "The load sends {} different requests to {base_url}, and leaves out {omitted} of the operations. To change that, use --include, --exclude and --parameter.",
-                        all.len()
-                    )
-                }
-                all => format!(
-                    "The load sends {} different requests to {base_url}. To change that, use --port.",
-                    all.len()
-                ),
-            },
-            Request::Grpc { .. } => {
-                format!("The load calls the gRPC health check of {address}. To change that, use --port.")
-            }
-            Request::Tcp => format!(
-                "The load only connects to {address}. If that port speaks HTTP, use --path; otherwise, add send and expect to the load."
-            ),
-        }
     }
 
     /// Returns each request as the user knows it, such as `GET /items/{id}`.
@@ -175,9 +170,9 @@ impl Traffic {
 }
 
 /// Returns the requests that the user has chosen.
-fn read_requests(options: &TestOptions, description: Option<&Document>) -> Result<(Requests, Omissions), String> {
+fn read_requests(options: &TestOptions, description: Option<&Document>) -> Result<(Requests, Omissions), Refusal> {
     if options.paths.len() > MAX_REQUESTS {
-        return Err(format!("--path: a load has at most {MAX_REQUESTS} requests"));
+        return Err(Refusal::invalid(TestOption::Path, format!("a load has at most {MAX_REQUESTS} requests")));
     }
     let mut requests = Requests::default();
     for path in &options.paths {
@@ -186,15 +181,15 @@ fn read_requests(options: &TestOptions, description: Option<&Document>) -> Resul
     }
     let Some(document) = description else {
         return match options.parameters.iter().find(|it| !options.is_in_path(&it.name)) {
-            Some(unused) => Err(format!("--parameter: no path has {{{}}}", unused.name)),
+            Some(unused) => Err(Refusal::invalid(TestOption::Parameter, format!("no path has {{{}}}", unused.name))),
             None => Ok((requests, Omissions::new())),
         };
     };
     let omissions = openapi::add_requests(document, options, &mut requests)?;
     if requests.all.is_empty() {
-        let reasons: Vec<&str> = omissions.keys().map(String::as_str).take(3).collect();
-        let cause = if reasons.is_empty() { "the document has no paths".into() } else { reasons.join("; ") };
-        return Err(format!("--openapi: no operation can be sent: {cause}"));
+        let reasons = Advice::join(omissions.keys().map(|it| it.reason.clone()).take(3), "; ");
+        let cause = if omissions.is_empty() { "the document has no paths".into() } else { reasons };
+        return Err(Refusal::invalid(TestOption::Openapi, advice!["no operation can be sent: ", cause]));
     }
     Ok((requests, omissions))
 }

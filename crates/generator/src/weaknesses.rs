@@ -1,29 +1,27 @@
 //! Weaknesses that the manifest of a workload shows. A test names one only as the cause of a finding.
 
-use std::collections::BTreeMap;
-
 use crate::{Design, Workload};
-use soak_api::status::test_plan::Suspect;
+use soak_api::{
+    findings::ExperimentKind,
+    status::test_plan::{PartKind, Suspect},
+};
 
-/// Returns the weaknesses that make requests fail, by the name of the part of a test in which they do.
-pub(crate) fn suspects(design: &Design<'_>) -> BTreeMap<String, Vec<Suspect>> {
+/// Returns the weaknesses that make requests fail in a part.
+pub(crate) fn suspects(design: &Design<'_>, part: PartKind) -> Vec<Suspect> {
     let workload = design.workload;
+    if !design.has_load() || !part.replaces_pods() || part == PartKind::FreshPods {
+        return Vec::new();
+    }
+    let own = if part == PartKind::Experiment(ExperimentKind::Kill) {
+        (workload.replicas() > 1 && workload.killed_pods() >= workload.replicas()).then_some(Suspect::BudgetForAll)
+    } else {
+        workload.updates_all_at_once().then_some(Suspect::UpdateOfAll)
+    };
     let of_any_part = [
         lacks_pre_stop(workload).then_some(Suspect::NoPreStop),
         lacks_readiness(workload).then_some(Suspect::NoReadinessProbe),
     ];
-    let of_rollout = workload.updates_all_at_once().then_some(Suspect::UpdateOfAll);
-    let of_kill = (workload.killed_pods() >= workload.replicas()).then_some(Suspect::BudgetForAll);
-    let mut parts = Vec::from_iter(design.faults.restart.map(|fault| (fault.name, of_rollout)));
-    parts.extend(design.faults.kill.map(|fault| (fault.name, of_kill.filter(|_| workload.replicas() > 1))));
-    if design.release.is_some() {
-        parts.extend([("rollout", of_rollout), ("rollback", of_rollout)]);
-    }
-    let describe = |(part, own): (&str, Option<Suspect>)| {
-        let all: Vec<Suspect> = own.into_iter().chain(of_any_part.into_iter().flatten()).collect();
-        (design.has_load() && !all.is_empty()).then(|| (part.to_owned(), all))
-    };
-    parts.into_iter().filter_map(describe).collect()
+    own.into_iter().chain(of_any_part.into_iter().flatten()).collect()
 }
 
 fn lacks_readiness(workload: &Workload) -> bool {

@@ -159,6 +159,8 @@ pub struct Workload {
     pub neighbors: Vec<Pod>,
     /// Spec of one of the pods, with what webhooks and defaults have added.
     pub running_spec: Option<PodSpec>,
+    /// Spec with which the cluster would admit the pod of the load, or the message with which it refuses that. Unset without a dry run.
+    pub admitted_worker: Option<Result<Box<PodSpec>, String>>,
     /// Name of the main container, if the options select one.
     pub selected_container: Option<String>,
     /// Reason why a `podLeaks` monitor can't inspect the pods.
@@ -192,6 +194,7 @@ impl Workload {
             routes: Routes::default(),
             neighbors: Vec::new(),
             running_spec: None,
+            admitted_worker: None,
             selected_container: None,
             inspection_obstacle: None,
             can_read_usage: true,
@@ -205,7 +208,7 @@ impl Workload {
 
     /// Makes the container that the options select the main one.
     pub fn select_container(&mut self, options: &TestOptions) -> Result<(), Refusal> {
-        self.selected_container = container::select(self, options).map_err(Refusal)?;
+        self.selected_container = container::select(self, options)?;
         Ok(())
     }
 
@@ -217,12 +220,12 @@ impl Workload {
 
     /// Returns the URL at which the API server passes a request for a path on to the port for clients.
     pub fn proxy_url(&self, options: &TestOptions, path: &str) -> Result<String, Refusal> {
-        let port =
-            ports::choose(self, options.port.as_deref(), true).map_err(|problem| Refusal(problem.to_string()))?;
+        let port = ports::choose(self, options.port.as_deref(), true)
+            .map_err(|problem| Refusal::Impossible(problem.describe()))?;
         let path = encode_path(path);
         // Such a segment would lead to other parts of the API server.
         if path.split(['/', '?']).any(|segment| segment.to_ascii_lowercase().replace("%2e", ".") == "..") {
-            return Err(Refusal("the path must not have the segment ..".into()));
+            return Err(Refusal::Impossible("the path must not have the segment ..".into()));
         }
         Ok(format!("/api/v1/namespaces/{}/services/{}/proxy{path}", self.namespace, port.proxy_name()))
     }

@@ -8,8 +8,10 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use http::StatusCode;
+
 use crate::cpu;
-use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Warning, cause, path_of};
+use soak_analysis::load::{End, MAX_NAMES, OTHER, Threshold, Tick, TimeSpan, Tolerated, Warning, cause, path_of};
 
 /// Reason why a request has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,9 +86,25 @@ impl Recorder {
         self.0.state.borrow().tick.totals.failures > 0
     }
 
-    /// Changes the tally of a request that was just recorded.
-    pub fn mark(&self, name: &str, change: impl FnMut(&mut soak_analysis::load::Tally)) {
-        self.0.state.borrow_mut().tick.requests.get_mut(name).into_iter().for_each(change);
+    /// Notes that a request which was just recorded has succeeded with a redirect or a client error.
+    pub fn tolerate(&self, name: &str, status: StatusCode, location: &str) {
+        let tick = &mut self.0.state.borrow_mut().tick;
+        let Some(tally) = tick.requests.get_mut(name) else { return };
+        tally.redirects += u64::from(status.is_redirection());
+        tally.client_errors += u64::from(status.is_client_error());
+        tally.denied += u64::from(matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN));
+        if !tick.tolerated.contains_key(name) {
+            let location = Tick::cut_name(location.split(['?', '#', ';']).next().unwrap_or_default()).to_owned();
+            tick.tolerated.insert(name.to_owned(), Tolerated { status: status.as_u16(), location });
+        }
+    }
+
+    /// Passes an error in the log of a script on, as long as it can explain why no request was sent.
+    pub fn explain_silence(&self, error: &str) {
+        let tick = &mut self.0.state.borrow_mut().tick;
+        if tick.totals.requests == 0 {
+            tick.error.get_or_insert_with(|| Tick::cut_message(error));
+        }
     }
 
     /// Records a request that has ended.

@@ -138,7 +138,7 @@ impl Survey<'_> {
         path: &str,
         limit: usize,
     ) -> Result<Vec<u8>, String> {
-        let url = workload.proxy_url(options, path).map_err(|refusal| refusal.0)?;
+        let url = workload.proxy_url(options, path).map_err(|refusal| refusal.to_string())?;
         // Without the extension, the client applies the limits for objects of Kubernetes.
         let request =
             http::Request::get(url).extension(PROXY_REQUEST).body(Vec::new()).map_err(|error| error.to_string())?;

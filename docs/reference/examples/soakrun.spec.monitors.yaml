@@ -8,6 +8,7 @@ monitors:
       owner: {kind: Deployment, name: shop}
       policy: FailCycle                          # of the default alerts
       sameBuilds: true
+      watchChanges: true
   - name: usage
     cluster: primary
     interval: 1m

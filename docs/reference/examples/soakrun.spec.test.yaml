@@ -19,6 +19,7 @@ test:
   include: [/items]
   exclude: [POST /items]
   basePath: /api/v1
+  expectedStatus: [302]
   tokenFrom: {name: shop-login, key: token}
   headersFrom: [{name: X-Api-Key, secretKeyRef: {name: shop-login, key: key}}]
   # k6: {configMapKeyRef: {name: shop-load, key: load.js}}         # a script replaces the fields above, except for port

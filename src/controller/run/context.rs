@@ -45,8 +45,8 @@ pub struct RunContext {
     pub kubernetes_version: Mutex<String>,
     pub step_settings: StepSettings,
     pub injection_limits: Arc<InjectionLimits>,
-    /// Whether faults can use helpers on nodes.
-    pub has_node_helpers: bool,
+    /// Settings of the helpers on nodes, if faults can use them.
+    pub node_helper: Option<soak_actions::faults::HelperSettings>,
 }
 
 /// Data that a task needs, with the version of the run that requested the effect.

@@ -145,7 +145,10 @@ async fn try_send(
 ) -> Result<(), SendFailure> {
     let has_failed_step = matches!(notification.kind, NotificationKind::CycleFailed | NotificationKind::RunFinished);
     let step = match notification.record {
-        Some(record) if has_failed_step => failed_step(ctx, run, record).await,
+        // The findings of a test have its commands, and its user knows no steps.
+        Some(record) if has_failed_step && run.status.as_ref().is_none_or(|status| status.test_plan.is_none()) => {
+            failed_step(ctx, run, record).await
+        }
         _ => FailedStep::default(),
     };
     let recurrence = find_recurrence(ctx, run, notification).await;
@@ -303,6 +306,7 @@ fn notification_variable(
     let (message, log) = (&text::without_colors(&message), &text::without_colors(log));
     let search = &recurrence.and_then(|it| it.search.clone()).unwrap_or_default();
     let (findings, warnings) = findings(run, notification);
+    let is_test = run.status.as_ref().is_some_and(|status| status.test_plan.is_some());
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
@@ -312,20 +316,14 @@ fn notification_variable(
     if *omitted > 0 {
         lines.push(format!("Similar notifications that were omitted: {omitted}"));
     }
-    for finding in findings.iter().filter(|finding| !finding.kind.is_gap()).take(MAX_FINDINGS) {
-        lines.push(format!(
-            "Finding {}: {}\nFix: {}",
-            finding.id,
-            text::cut(&finding.message, text::MESSAGE),
-            finding.fix
-        ));
-    }
+    let errors: Vec<&Finding> = findings.iter().filter(|finding| !finding.kind.is_gap()).collect();
+    lines.extend(errors.iter().take(MAX_FINDINGS).map(|finding| describe_finding("Finding", finding)));
+    let obstacles = findings.iter().filter(|gap| is_test && errors.is_empty() && gap.kind.prevents_success());
+    lines.extend(obstacles.take(MAX_FINDINGS).map(|gap| describe_finding("Inconclusive", gap)));
     if !warnings.is_empty() {
         lines.push(format!("Warnings: {}", warnings.len()));
     }
-    for Finding { id, message, fix, .. } in warnings.iter().take(MAX_FINDINGS) {
-        lines.push(format!("Warning {id}: {}\nFix: {fix}", text::cut(message, text::MESSAGE)));
-    }
+    lines.extend(warnings.iter().take(MAX_FINDINGS).map(|warning| describe_finding("Warning", warning)));
     for (title, value) in
         [("Step: ", name), ("Log:\n", log), ("Reproduce: ", command), ("Find the first bad value: ", search)]
     {
@@ -354,8 +352,21 @@ fn findings<'a>(run: &'a SoakRun, notification: &Notification) -> (&'a [Finding]
     }
 }
 
-fn finding_variable(Finding { id, kind, message, fix, .. }: &Finding) -> Value {
-    json!({"id": id, "kind": kind, "gap": kind.is_gap(), "message": message, "fix": fix})
+/// Returns the lines that the terminal has for a finding.
+fn describe_finding(level: &str, Finding { id, message, details, fix, skip, repeat, .. }: &Finding) -> String {
+    let labeled =
+        [("Note", details.first()), ("Fix", Some(fix)), ("Allow", skip.as_ref()), ("Repeat", repeat.as_ref())];
+    let lines = labeled.into_iter().filter_map(|(label, text)| Some(format!("{label}: {}", text?)));
+    [format!("{level} {id}: {}", text::cut(message, text::MESSAGE))]
+        .into_iter()
+        .chain(lines)
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+fn finding_variable(Finding { id, kind, message, fix, skip, repeat, .. }: &Finding) -> Value {
+    let [skip, repeat] = [skip, repeat].map(|text| text.as_deref().unwrap_or_default());
+    json!({"id": id, "kind": kind, "gap": kind.is_gap(), "message": message, "fix": fix, "skip": skip, "repeat": repeat})
 }
 
 /// Escapes a text for Slack, which would turn `<!channel>` in a log into a mention.

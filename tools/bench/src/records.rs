@@ -97,6 +97,7 @@ fn cycle(run: &RunRef, number: u32, noise: &mut Noise) -> CycleRecord {
 
 fn step(name: &str, kind: &str, noise: &mut Noise, outputs: usize) -> StepRecord {
     StepRecord {
+        experiment: None,
         name: name.into(),
         kind: Some(kind.into()),
         deselected: false,

@@ -42,6 +42,7 @@ use soak_plan::{
 
 pub use crate::injection_limits::InjectionLimits;
 pub use context::{FaultContext, FaultSettings, HelperSettings, InjectionIdentity, MAX_DECISION_AGE};
+pub use mechanisms::helper_pod::find_helper_refusal;
 pub use recovery::{RecoveryWatch, check_effect, check_recovery};
 
 /// Maximum duration of a check whether a fault still exists.

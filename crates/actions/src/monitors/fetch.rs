@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::{
     MonitorCluster, MonitorContext,
+    changes::ChangeWatch,
     inspectors::{Inspectors, Place},
     logs::LogWatch,
     pods, promql,
@@ -75,6 +76,7 @@ pub(super) struct Fetcher {
     /// Images of the pods of the last fetch, ordered by the names of the pods.
     pub(super) images: Vec<PodImage>,
     pub(super) restarts: Restarts,
+    pub(super) changes: ChangeWatch,
     /// Name of the monitor.
     name: String,
     /// Time at which the monitor last reported the warnings of a server.
@@ -99,6 +101,7 @@ impl Fetcher {
             image_source: plan.images.clone(),
             images: Vec::new(),
             restarts: Restarts::default(),
+            changes: ChangeWatch::default(),
             name: plan.name.clone(),
             warned_at: None,
         }
@@ -123,6 +126,7 @@ impl Fetcher {
         tokio::select! {
             () = object => {}
             () = line => {}
+            () = self.changes.wait() => {}
             () = tokio::time::sleep(self.retry_at.map_or(Duration::MAX, clock::until)) => {}
             Ok(()) = self.cluster.changed() => {}
         }
@@ -210,6 +214,11 @@ impl Fetcher {
         let objects = objects.inspect_err(|_| self.recent.record_failure())?;
         let filter = PodFilter::parse(&it.selector, it.owner.as_ref())?;
         let Some((cluster_name, mut selected)) = objects else { return Ok(None) };
+        if let Some(owner) = it.owner.as_ref().filter(|_| it.watch_changes) {
+            let Some(cluster) = self.connection_to(&cluster_name)? else { return Ok(None) };
+            let namespace = self.namespace(it.namespace.as_deref()).to_owned();
+            self.changes.update(&cluster, &self.ctx, &namespace, owner, &selected).await?;
+        }
         selected.retain(|pod| filter.matches(&pod.metadata));
         let since = self.recent.advance(clock::now());
         if let Some(source) = &self.image_source {

@@ -6,6 +6,7 @@
 //!
 //! This folder may use `soak-net` and the plans of monitors. It changes nothing in a cluster, except that it adds inspectors to pods.
 
+mod changes;
 mod fetch;
 mod inspectors;
 mod logs;
@@ -304,13 +305,15 @@ async fn run_monitor(
             let has_new_images = observation.images != fetcher.images;
             observation.images.clone_from(&fetcher.images);
             observation.restarts.clone_from(&fetcher.restarts.latest);
+            let has_new_changes = observation.changes != fetcher.changes.latest;
+            observation.changes.clone_from(&fetcher.changes.latest);
             // Each matching line counts in exactly one sample.
             let has_changed = observation.update(now, evaluation, sampled || !lines.is_empty());
             // If a request has timed out, the evaluation is `Ok`, but its subject has an error.
             if let Some((failed_at, _)) = &mut observation.error {
                 *failed_at = since.trunc_subsecs(3).min(*failed_at);
             }
-            has_changed || has_new_obstacle || has_new_images
+            has_changed || has_new_obstacle || has_new_images || has_new_changes
         };
         if is_current && std::mem::take(&mut is_requested) || has_changed {
             (ctx.wake)();

@@ -20,7 +20,7 @@ use crate::faults::mechanisms::deletion::is_ready;
 use soak_api::{
     FailureInjection, FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
-    findings::Dependency,
+    findings::{Dependency, Effect},
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::{InjectionPhase, Shortfall},
 };
@@ -159,7 +159,9 @@ fn evaluate_status(ctx: &StepContext<'_>, object: Value) -> StepObservation {
 /// Returns the result of the step of an injection, without the outputs that its spec adds. Returns `None` if the injection is active.
 pub fn injection_result(injection: &FailureInjection) -> Option<StepResult> {
     let status = injection.status.clone().filter(|status| status.phase.is_final())?;
-    Some(describe_end(status, injection.spec.effect.is_some(), StepResult::succeeded))
+    let mut result = describe_end(status, injection.spec.effect.is_some(), StepResult::succeeded);
+    result.outputs.extend(result.experiment.iter().flat_map(|it| it.outputs()));
+    Some(result)
 }
 
 fn describe_end(
@@ -174,8 +176,16 @@ fn describe_end(
     };
     result.outputs.extend(standard_outputs(&status));
     let traffic = status.journal.iter().filter_map(|entry| Some(&entry.figures.as_ref()?.traffic[..]));
-    result.outputs.extend(Dependency::outputs(traffic));
+    result.outputs.extend(Dependency::outputs(traffic.clone()));
     let figures = status.figures();
+    let experiment = result.experiment_mut();
+    experiment.dependencies = Dependency::find(traffic);
+    experiment.effect = Effect {
+        peers: figures.describe_peers(),
+        shortfall: status.describe_shortfall(),
+        hung_connections: figures.hung_connections,
+        ..Effect::default()
+    };
     result.outputs.extend(
         figures
             .outputs()
@@ -233,8 +243,6 @@ fn standard_outputs(status: &FailureInjectionStatus) -> Vec<(String, OutputValue
         (InjectStep::TARGET_PODS, pods.and_then(|names| text(&names))),
         ("fault", text(&status.fault)),
         ("targets", text(&status.target_summary)),
-        (InjectStep::PEERS, status.figures().describe_peers().map(OutputValue::Text)),
-        (InjectStep::SHORTFALL, status.describe_shortfall().map(OutputValue::Text)),
         (InjectStep::INJECTED_AT, time(status.injected_at)),
         (InjectStep::REVERTED_AT, if was_lasting { time(ended_at) } else { None }),
         (InjectStep::ACTIVE_SECONDS, active.map(OutputValue::Number)),

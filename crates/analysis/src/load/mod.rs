@@ -24,7 +24,7 @@ pub use names::{path_of, select, with_method};
 pub(crate) use tally::MAX_CAUSES;
 pub use tally::{MAX_NAMES, OTHER, SCRIPT, Tally, add_cause, cause};
 pub use threshold::{Judgment, MAX_THRESHOLDS, Threshold};
-pub use tick::{End, Tick, TimeSpan, Totals};
+pub use tick::{End, Tick, TimeSpan, Tolerated, Totals};
 pub use timeline::{Point, Timeline};
 pub use values::Values;
 pub use warning::Warning;

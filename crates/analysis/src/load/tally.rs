@@ -167,6 +167,24 @@ impl Tally {
         self.requests.saturating_sub(self.failures)
     }
 
+    /// Returns the number of the successful requests that got a redirect or a client error which the spec doesn't list.
+    pub const fn tolerated(&self) -> u64 {
+        self.redirects.saturating_add(self.client_errors)
+    }
+
+    /// Returns the number of the other successful requests.
+    pub const fn plain_successes(&self) -> u64 {
+        self.successes().saturating_sub(self.tolerated())
+    }
+
+    /// Counts all successful requests as failed, with a cause.
+    pub fn fail_all(&mut self, cause: &str) {
+        let count = self.successes();
+        add_cause(&mut self.causes, cause, count);
+        self.failed.merge(&std::mem::take(&mut self.succeeded));
+        (self.failures, self.redirects, self.client_errors, self.denied) = (self.requests, 0, 0, 0);
+    }
+
     /// Returns the share of failed requests, or `None` without requests.
     pub fn failure_rate(&self) -> Option<f64> {
         (self.requests > 0).then(|| self.failures as f64 / self.requests as f64)

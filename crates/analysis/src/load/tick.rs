@@ -27,6 +27,9 @@ pub struct Tick {
     /// Statuses and shapes by the name of their request. Only set if the run compares a release.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub responses: BTreeMap<String, Responses>,
+    /// First redirect or client error with which a request has succeeded, by the name of that request.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tolerated: BTreeMap<String, Tolerated>,
     /// Requests since the worker started. They keep the counts complete if the node rotates the log before the operator has read it.
     pub totals: Totals,
     /// Number of requests, or of iterations of a script, that were started.
@@ -49,7 +52,7 @@ pub struct Tick {
     pub cpu: u64,
     /// Times of the first and the last failure.
     pub failing: Option<TimeSpan>,
-    /// Description of the first failure.
+    /// Description of the first failure, or the error in the log of a script that has sent no request.
     pub error: Option<String>,
     /// Messages of the failures with the cause `Other`.
     #[serde(skip_serializing_if = "FailureMessages::is_empty")]
@@ -68,6 +71,16 @@ pub struct Tick {
     pub thresholds: BTreeMap<String, Threshold>,
     /// Set in the last tick.
     pub end: Option<End>,
+}
+
+/// Redirect or client error with which a request has succeeded.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tolerated {
+    pub status: u16,
+    /// Target of a redirect. It lacks the query, which can have secrets.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub location: String,
 }
 
 /// Number of requests. It is stored as a list of both fields.
@@ -175,6 +188,10 @@ impl Tick {
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
             && self.thresholds.values().all(Threshold::is_valid)
             && self.messages.is_valid()
+            && self
+                .tolerated
+                .iter()
+                .all(|(name, it)| self.requests.contains_key(name) && it.location.len() <= Self::MAX_NAME_BYTES)
             && names.all(|name| name.len() <= Self::MAX_NAME_BYTES)
             && self
                 .error

@@ -17,6 +17,18 @@ pub struct BadSeconds {
     pub starved: u64,
     /// Number of the other ones in which requests were slow while the node had no idle time.
     pub on_full_node: u64,
+    /// Number of the earlier seconds that others explain, minus that of the remaining ones, by their phase. Only for a test.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub balances: BTreeMap<String, i64>,
+    /// Phase of each open second. Only for a test.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub phases: BTreeMap<i64, String>,
+    /// First change by someone else that explains a second.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disturbance: Option<String>,
+    /// Whether a test has reported the failure of the check, which no later excuse takes back.
+    #[serde(rename = "isProven", skip_serializing_if = "std::ops::Not::not")]
+    pub is_proven: bool,
 }
 
 /// Consequences of careful repairs that didn't help.

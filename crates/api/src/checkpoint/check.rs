@@ -96,6 +96,12 @@ pub struct Evidence {
     /// Whether the check is inconclusive because other programs starved the pods while its requests were slow.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_node_busy: bool,
+    /// Change by someone else that makes the check inconclusive, such as the restart of a dependency.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disturbance: Option<String>,
+    /// Phases of a test whose slow or failed requests don't count, for one of these reasons.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub excused_phases: Vec<String>,
     /// Failed requests in the time of `during`. Only set for a failed check of the failure rate of a load, without a window.
     #[serde(skip_serializing_if = "FailedRequests::is_empty")]
     pub failed_requests: FailedRequests,
@@ -139,6 +145,18 @@ pub struct ComparedPhase {
 }
 
 impl Evidence {
+    /// Returns whether further cycles are unlikely to change the failure of the check.
+    pub fn is_certain(&self) -> bool {
+        let is_extreme = match self.statistic {
+            Some(Statistic::Max) => self.max.is_some() && self.value > self.max,
+            Some(Statistic::Min) => self.value < self.min,
+            Some(Statistic::FailureRate) => self.max.is_some_and(|max| max <= 0.0),
+            _ => false,
+        };
+        let is_defect = self.leak.is_some() || self.is_idle_cpu || self.breaks_responses();
+        self.compared_phases.is_empty() && (is_extreme || is_defect || self.window.is_some())
+    }
+
     /// Returns the parsed name of the metric.
     pub fn metric_name(&self) -> MetricName<'_> {
         MetricName::parse(&self.metric)

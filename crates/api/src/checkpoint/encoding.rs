@@ -95,6 +95,7 @@ pub(crate) fn read(checkpoint: &str) -> Result<RunState, CheckpointError> {
     if state.incidents.is_none() && state.cycles.completed > 0 {
         Shortfalls::deserialize(&mut open()).map_err(|_| CheckpointError::Unreadable)?.add_to(&mut state);
     }
+    crate::stored::experiments::add_to_state(&mut state);
     Ok(state)
 }
 

@@ -4,16 +4,26 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use soak_analysis::load::Tally;
+use soak_analysis::load::{Tally, Tolerated};
 
 /// Comparison of the latest seconds of a load with its normal state. Its size depends on neither the rate nor the time.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct LoadHealth {
-    /// Requests before the first fault of the run.
+    /// Requests before the first fault of the run. A test takes only the first minute of its steady load.
     pub normal: Tally,
     /// Whether that fault has started.
     pub is_disturbed: bool,
+    /// Responses that are normal for each operation.
+    pub operations: BTreeMap<String, NormalOperation>,
+    /// Time from which the load has shown what is normal.
+    pub learned_from: Option<i64>,
+    /// Whether a test has proved that there is something to test.
+    pub has_started: bool,
+    /// Time in which an operation that had succeeded gets only the status 401.
+    pub denial: Option<Denial>,
+    /// Start of the latest time without a healthy second.
+    pub unhealthy_since: Option<i64>,
     /// Latest seconds, by their ends in seconds since 1970.
     pub seconds: BTreeMap<i64, LoadSecond>,
     /// Time since which the load is healthy. Unset while it isn't.
@@ -28,7 +38,7 @@ pub struct LoadHealth {
 }
 
 /// Requests of all workers in one second, without their distribution.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SecondCounts {
     /// Number of requests that were due. Zero for a script.
@@ -41,6 +51,9 @@ pub struct SecondCounts {
     pub timed_out: u64,
     /// Median duration of the failed requests if they are the majority, and else of the successful ones.
     pub median_microseconds: u64,
+    /// Most frequent cause of the failed requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// Whether a script has waited in vain for any response.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_unanswered: bool,
@@ -56,4 +69,30 @@ pub struct LoadSecond {
     pub due: u64,
     /// Whether a script has waited in vain for any response.
     pub was_unanswered: bool,
+}
+
+/// Responses of one operation. A *tolerated* one is a redirect or a client error with which its request succeeds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NormalOperation {
+    /// Number of the other successful responses in the first minute.
+    pub successes: u64,
+    /// Number of the tolerated responses between them.
+    pub tolerated: u64,
+    /// Number of the tolerated responses since the latest other successful one.
+    pub streak: u64,
+    /// Latest of them.
+    pub latest: Option<Tolerated>,
+}
+
+/// Time in which requests get the status 401.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Denial {
+    /// Start of that time.
+    pub since: i64,
+    /// End of its latest tick.
+    pub until: i64,
+    /// Whether it has begun with a fault.
+    pub is_of_fault: bool,
 }

@@ -55,8 +55,8 @@ pub use inspection::{
 pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
 };
-pub use load_health::{LoadHealth, LoadSecond, SecondCounts};
-pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS};
+pub use load_health::{Denial, LoadHealth, LoadSecond, NormalOperation, SecondCounts};
+pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS, WorkloadState};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use reading::{Reading, SiteChange, WaitGroup, Waits};
 pub use release::{ComparedOperation, Images, OperationFigures, Operations, PhasePods, ReleaseEvidence, Versions};

@@ -149,6 +149,24 @@ pub struct MonitorStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub restarts: Vec<crate::findings::Restart>,
+    /// Workload of a `podHealth` monitor with `watchChanges`, as it was at the start.
+    #[schemars(skip)]
+    pub workload: Option<WorkloadState>,
+}
+
+/// Identity of the workload that a run has set out to test.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WorkloadState {
+    /// UID of the workload. Empty if it doesn't exist.
+    pub uid: String,
+    /// Whether it should have pods.
+    #[serde(rename = "hasReplicas")]
+    pub has_replicas: bool,
+    /// Image of each container, by its name.
+    pub images: BTreeMap<String, String>,
+    /// Digest of each other part of its pod template, by a description such as `the container app`.
+    pub template: BTreeMap<String, String>,
 }
 
 /// State of all monitors.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Cause, Outcome};
 use crate::{
     Reason,
+    findings::ExperimentResult,
     records::{ContainerRecord, LoadRecord, LogRecord},
     spec::step::InjectStep,
 };
@@ -185,6 +186,8 @@ pub struct Repetitions {
     /// Combined outputs of the faults.
     #[schemars(schema_with = "outputs_schema")]
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Combined result of the faults.
+    pub experiment: Option<Box<ExperimentResult>>,
 }
 
 impl Repetitions {
@@ -272,6 +275,8 @@ pub struct StepStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "outputs_schema")]
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Result of the experiment of an `inject` step.
+    pub experiment: Option<Box<ExperimentResult>>,
     /// Whether the step has further outputs that can't be read or measured.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_unread_outputs: bool,
@@ -287,6 +292,16 @@ pub struct StepStatus {
 }
 
 impl StepStatus {
+    /// Returns the result of its experiment, which is empty for other steps.
+    pub fn experiment(&self) -> &ExperimentResult {
+        ExperimentResult::or_empty(self.experiment.as_deref())
+    }
+
+    /// Returns that result for a change.
+    pub fn experiment_mut(&mut self) -> &mut ExperimentResult {
+        self.experiment.get_or_insert_default()
+    }
+
     /// Returns the number of faults that a repeated step has had before its current attempt.
     pub fn earlier_faults(&self) -> i64 {
         self.repetitions.as_deref().map_or(0, Repetitions::count)

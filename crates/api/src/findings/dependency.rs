@@ -11,8 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{checkpoint::OutputValue, status::injection::PeerTraffic};
 
-/// Name of the output that lists the dependencies as JSON.
-const LIST: &str = "dependencies";
 /// Percentage of the time with packets from which the traffic follows the load. Probes and keep-alives stay far below it.
 const BUSY_PERCENT: u32 = 50;
 /// Maximum number of addresses in the outputs of a step, whose size is limited.
@@ -55,24 +53,22 @@ impl Dependency {
         format!("dependency{rank}Addresses")
     }
 
-    /// Returns the dependencies in the outputs of a step, the busiest one first.
-    pub fn read(outputs: &BTreeMap<String, OutputValue>) -> Vec<Self> {
-        let Some(OutputValue::Text(json)) = outputs.get(LIST) else { return Vec::new() };
-        serde_json::from_str(json).unwrap_or_default()
+    /// Returns the dependencies for the traffic of each target of a fault, the busiest one first.
+    pub fn find<'a>(pods: impl Iterator<Item = &'a [PeerTraffic]>) -> Vec<Self> {
+        let describe = |(name, group): (String, Group)| Self {
+            name,
+            connections: group.connections,
+            is_used: group.busy_percent >= BUSY_PERCENT,
+        };
+        rank(pods).into_iter().map(describe).collect()
     }
 
-    /// Returns the outputs of a step for the traffic of each of its targets.
+    /// Returns the outputs with which later steps select these dependencies.
     pub fn outputs<'a>(pods: impl Iterator<Item = &'a [PeerTraffic]>) -> Vec<(String, OutputValue)> {
         let ranked = rank(pods);
         if ranked.is_empty() {
             return Vec::new();
         }
-        let describe = |(name, group): &(String, Group)| Self {
-            name: name.clone(),
-            connections: group.connections,
-            is_used: group.busy_percent >= BUSY_PERCENT,
-        };
-        let list = serde_json::json!(ranked.iter().map(describe).collect::<Vec<_>>());
         // Each dependency gets its first address before any gets its second one.
         let nth = |index: usize| ranked.iter().filter_map(move |(_, group)| group.addresses.iter().nth(index));
         let listed: Vec<&IpAddr> = (0..MAX_ADDRESSES).flat_map(nth).take(MAX_ADDRESSES).collect();
@@ -80,7 +76,7 @@ impl Dependency {
             let wanted: BTreeSet<String> = listed.iter().filter(|it| is_wanted(it)).map(ToString::to_string).collect();
             Vec::from_iter(wanted).join(",")
         };
-        let mut all = vec![(LIST.to_owned(), list.to_string()), (Self::ALL_ADDRESSES.to_owned(), join(&|_| true))];
+        let mut all = vec![(Self::ALL_ADDRESSES.to_owned(), join(&|_| true))];
         for (rank, (_, group)) in (1..=Self::MAX_RANK).zip(&ranked) {
             all.push((Self::port_output(rank), group.port.to_string()));
             all.push((Self::addresses_output(rank), join(&|address| group.addresses.contains(address))));
@@ -137,8 +133,10 @@ mod tests {
         ];
         let other = [traffic("10.1.0.1:5432", Some("db:5432"), 4, 100), traffic("192.0.2.2:443", None, 1, 100)];
         let outputs = BTreeMap::from_iter(Dependency::outputs([&one[..], &other].into_iter()));
-        let found: Vec<_> =
-            Dependency::read(&outputs).into_iter().map(|it| (it.name, it.connections, it.is_used)).collect();
+        let found: Vec<_> = Dependency::find([&one[..], &other].into_iter())
+            .into_iter()
+            .map(|it| (it.name, it.connections, it.is_used))
+            .collect();
         assert_eq!(found, [("db:5432".into(), 5, true), ("port 443".into(), 1, true), ("flags:8080".into(), 9, false)]);
         assert_eq!(outputs["dependency2Port"], OutputValue::Text("443".into()));
         assert_eq!(outputs["dependency2Addresses"], OutputValue::Text("192.0.2.1,192.0.2.2".into()));

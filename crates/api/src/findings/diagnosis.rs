@@ -1,16 +1,10 @@
 //! Cause of a missing recovery, as a careful repair shows it.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{checkpoint::OutputValue, spec::step::InjectStep};
-
 /// Result of a careful repair for one of its steps. A fault whose pods are to blame has none.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::EnumString, strum::IntoStaticStr,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::EnumString)]
 pub enum Diagnosis {
     /// The repair after this fault has not finished.
     Open,
@@ -25,16 +19,6 @@ pub enum Diagnosis {
 }
 
 impl Diagnosis {
-    /// Returns the diagnosis in the outputs of a step.
-    pub fn read(outputs: &BTreeMap<String, OutputValue>) -> Option<Self> {
-        if let OutputValue::Text(name) = outputs.get(InjectStep::DIAGNOSIS)? { name.parse().ok() } else { None }
-    }
-
-    /// Adds the diagnosis to the outputs of a step.
-    pub fn write(self, outputs: &mut BTreeMap<String, OutputValue>) {
-        outputs.insert(InjectStep::DIAGNOSIS.into(), OutputValue::Text(<&str>::from(self).into()));
-    }
-
     /// Returns whether the failure of the step says nothing against the pods.
     pub const fn clears_pods(self) -> bool {
         matches!(self, Self::Outside | Self::Control | Self::Unrepaired)

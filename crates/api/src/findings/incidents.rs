@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Dependency, Diagnosis, Finding, Lifecycle, Outage, RestartCause};
+use super::{Dependency, Diagnosis, ExperimentKind, Finding, Lifecycle, Outage, RestartCause, Uncertainty};
 use crate::{
     Reason,
     checkpoint::{Cause, SectionKind, TimeRange},
@@ -38,9 +38,29 @@ pub struct Incidents {
     /// Whether the criteria have decided the verdict. Otherwise, the run is active, or another event has ended it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub are_criteria_evaluated: bool,
+    /// Reason why a test has ended early, because it couldn't prove anything more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ending: Option<Ending>,
     /// Findings and gaps that only the spec shows, such as a fault that was never due.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub from_spec: Vec<Finding>,
+}
+
+/// Reason why a test can't prove anything more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Ending {
+    /// The load has sent no request.
+    NoRequests,
+    /// No operation has got a successful response. This is a status that they got instead.
+    NoSuccess(Option<u16>),
+    /// Most requests have got a 401 or a 403.
+    Denied,
+    /// Requests that had succeeded get a 401.
+    Expired,
+    /// Other programs have kept the service from being normal.
+    BusyNode,
+    /// Someone else has deleted or changed the workload.
+    WorkloadChanged,
 }
 
 /// Fields of `spec.criteria` for warnings.
@@ -118,28 +138,6 @@ pub struct Incident {
     pub later_faults: BTreeSet<String>,
 }
 
-/// Kind of a fault that has its own advice. `kubectl soak init` names its steps like this.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::EnumString)]
-#[strum(serialize_all = "kebab-case")]
-pub enum FaultBehavior {
-    /// The peers don't respond.
-    Stall,
-    /// The peers reset their connections.
-    Reset,
-    /// Open connections go silent.
-    DeadConnections,
-    /// One dependency refuses its connections.
-    Outage,
-    /// Many requests arrive at once.
-    Burst,
-    /// Clients leave before they have their response.
-    Abort,
-    /// Clients connect, and send nothing.
-    ConnectAndClose,
-    /// Clients request paths that don't exist.
-    UnknownPaths,
-}
-
 /// Step that injects a fault.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -150,7 +148,7 @@ pub struct Fault {
     /// Name of the step or injection.
     pub step: String,
     /// Kind of the fault, if it has its own advice.
-    pub behavior: Option<FaultBehavior>,
+    pub behavior: Option<ExperimentKind>,
     /// Servers whose connections it has affected.
     pub peers: Option<String>,
 }
@@ -187,4 +185,6 @@ pub struct FaultResult {
     pub outage: Option<Outage>,
     /// Largest number of dead connections on which the pods have waited until the end of the fault.
     pub hung_connections: Option<u64>,
+    /// Reason why the step has proved nothing. Unset as soon as one section has had a result.
+    pub uncertainty: Option<Uncertainty>,
 }

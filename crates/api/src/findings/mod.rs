@@ -4,6 +4,7 @@
 
 mod dependency;
 mod diagnosis;
+mod experiment;
 mod incidents;
 mod lifecycle;
 mod outage;
@@ -17,7 +18,8 @@ use crate::checkpoint::Cause;
 
 pub use dependency::Dependency;
 pub use diagnosis::Diagnosis;
-pub use incidents::{Fault, FaultBehavior, FaultResult, Incident, IncidentKind, Incidents, RulePolicy};
+pub use experiment::{Before, Effect, ExperimentGroup, ExperimentKind, ExperimentResult, Recovery, Uncertainty};
+pub use incidents::{Ending, Fault, FaultResult, Incident, IncidentKind, Incidents, RulePolicy};
 pub use lifecycle::{Files, FirstProcess, KeepAlive, Lifecycle, OversizedHeap, Start, Stop, StopEnd};
 pub use outage::{Outage, OutageGrowth, RequestEffect};
 pub use restart::{ContainerEnd, Probes, Restart, RestartCause};
@@ -148,6 +150,8 @@ pub struct Finding {
     pub fix: String,
     /// Way to allow it.
     pub skip: Option<String>,
+    /// Shortest command that tests just this again. Only set in a test.
+    pub repeat: Option<String>,
     /// Step, phase, alert, check or load that shows it.
     pub source: Cause,
 }

@@ -1,12 +1,8 @@
 //! Behavior of a service while one of its dependencies is down.
 
-use std::collections::BTreeMap;
-
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::checkpoint::OutputValue;
 
 /// Measurements of one outage.
 #[serde_with::skip_serializing_none]
@@ -19,6 +15,8 @@ pub struct Outage {
     pub seconds: f64,
     /// Result of the requests while a pod was ready.
     pub requests: RequestEffect,
+    /// Most frequent cause of the requests that failed, such as `HTTP401`.
+    pub error: Option<String>,
     /// Time until no target was ready. Unset if one stayed ready.
     pub unready_after_seconds: Option<f64>,
     /// Steady growth of the memory at the end of the outage.
@@ -66,20 +64,5 @@ impl RequestEffect {
     /// Returns whether the service does its work without the dependency.
     pub const fn succeeds(self) -> bool {
         matches!(self, Self::Succeed | Self::Slow { .. })
-    }
-}
-
-impl Outage {
-    /// Name of the output that has the measurements as JSON.
-    pub const OUTPUT: &str = "outage";
-
-    /// Returns the measurements in the outputs of a step.
-    pub fn read(outputs: &BTreeMap<String, OutputValue>) -> Option<Self> {
-        if let OutputValue::Text(json) = outputs.get(Self::OUTPUT)? { serde_json::from_str(json).ok() } else { None }
-    }
-
-    /// Adds the measurements to the outputs of a step.
-    pub fn write(&self, outputs: &mut BTreeMap<String, OutputValue>) {
-        outputs.insert(Self::OUTPUT.into(), OutputValue::Text(serde_json::json!(self).to_string()));
     }
 }

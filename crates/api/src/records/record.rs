@@ -12,6 +12,7 @@ use crate::{
     checkpoint::{
         Cause, Failure, FailureClass, Outcome, OutputValue, PreviousAttempt, SectionKind, StepFault, StepState,
     },
+    findings::{ExperimentKind, ExperimentResult},
 };
 
 /// Version of [`CycleRecord`]. Fields can be added within a version, but not changed or removed.
@@ -197,6 +198,8 @@ pub struct StepRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "outputs")]
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Result of the experiment of an `inject` step.
+    pub experiment: Option<Box<ExperimentResult>>,
     /// Name of the last attempt's pod.
     pub pod: Option<String>,
     /// Name of the pod's node.
@@ -219,6 +222,17 @@ pub struct StepRecord {
 }
 
 impl StepRecord {
+    /// Returns the result of its experiment, which is empty for other steps.
+    pub fn experiment(&self) -> &ExperimentResult {
+        ExperimentResult::or_empty(self.experiment.as_deref())
+    }
+
+    /// Returns whether the step was only there in case that it is needed: the outage of a further dependency, or a restart by evictions.
+    pub fn is_spare(&self) -> bool {
+        self.started_at.is_none()
+            && matches!(self.experiment().kind, Some(ExperimentKind::Outage | ExperimentKind::Restart))
+    }
+
     /// Returns the fault that the step has injected.
     pub fn fault(&self) -> Option<StepFault> {
         StepFault::from_outputs(&self.outputs)

@@ -154,6 +154,10 @@ pub struct PodHealthMonitor {
     /// Whether the run ends without a verdict if the tag of an image has moved, so that a container runs another build than at the start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub same_builds: bool,
+    /// Whether the run notices what others change. It ends without a verdict if the `owner` is deleted, scaled to zero or gets another pod
+    /// template. Requests don't count while its only pod is evicted, or a dependency in the namespace restarts or has a fault of another run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub watch_changes: bool,
 }
 
 /// Monitor for the CPU, memory and disk usage and the restarts of pods.

@@ -2,10 +2,12 @@
 
 #![expect(clippy::struct_excessive_bools, reason = "they are independent flags of a command")]
 
-use std::{collections::BTreeMap, fmt, str::FromStr, sync::LazyLock};
+mod command;
+
+use std::{fmt, str::FromStr};
 
 use clap::builder::NonEmptyStringValueParser;
-use heck::ToLowerCamelCase;
+
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -91,8 +93,8 @@ pub struct TestOptions {
     /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
     #[arg(long)]
     pub duration: Option<Duration>,
-    /// Faults: all, stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle. A minus
-    /// leaves one out, as in all,-burst. Defaults to all, and to no fault with a new image.
+    /// Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle, or the
+    /// groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.
     #[arg(long, value_name = "LIST", value_delimiter = ',', allow_hyphen_values = true)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 160)))]
@@ -126,6 +128,11 @@ pub struct TestOptions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 2048)))]
     pub paths: Vec<String>,
+    /// Statuses from 300 to 499 that are the right response, such as 302. Without it, the test needs an operation that gets a 2xx.
+    #[arg(long = "expect-status", value_name = "LIST", value_delimiter = ',', conflicts_with = "script")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8), inner(range(min = 300, max = 499)))]
+    pub expected_status: Vec<u16>,
     /// Methods of the operations of the OpenAPI spec that the load sends. Defaults to GET,HEAD.
     #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -206,8 +213,11 @@ pub struct TestOptions {
     #[arg(long, help = "Treat warnings as errors, which fail the test")]
     #[serde(default, skip_serializing_if = "is_false")]
     pub fail_on_warnings: bool,
-    /// Whether the test refuses to start if permissions or policies rule out a part of it.
-    #[arg(long, help = "Refuse to start if permissions or policies rule out a part of the test")]
+    /// Whether the test refuses to start if permissions or policies rule out a smaller part of it, such as the search for leaks.
+    #[arg(
+        long,
+        help = "Refuse to start if permissions or policies rule out a smaller part, such as the search for leaks"
+    )]
     #[serde(default, skip_serializing_if = "is_false")]
     pub strict: bool,
 }
@@ -338,26 +348,6 @@ pub fn parse_key(text: &str) -> Result<KeyRef, &'static str> {
         Some((name, key)) if is_name(name) && is_name(key) => Ok(KeyRef { name: name.into(), key: key.into() }),
         _ => Err("must be the name of a Secret and one of its keys, such as shop-login/token"),
     }
-}
-
-/// Replaces the options in a message with the fields of `spec.test` that stand for them.
-pub fn name_fields(message: &str) -> String {
-    static FIELDS: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
-        let command = <TestOptions as clap::Args>::augment_args(clap::Command::new("test"));
-        let options = command.get_arguments().filter_map(|it| Some((it.get_long()?, it.get_id().as_str())));
-        let sources = ["openapi", "k6", "locust"].map(|name| (name, name));
-        options.chain(sources).map(|(option, field)| (option.to_owned(), field.to_lower_camel_case())).collect()
-    });
-    let mut parts = message.split("--");
-    let mut renamed = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '-').unwrap_or(part.len());
-        match FIELDS.get(&part[..end]).filter(|_| !renamed.ends_with(char::is_alphanumeric)) {
-            Some(field) => renamed.extend(["spec.test.", field, &part[end..]]),
-            None => renamed.extend(["--", part]),
-        }
-    }
-    renamed
 }
 
 fn port_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {

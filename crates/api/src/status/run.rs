@@ -138,12 +138,14 @@ struct FindingStatus {
     fix: String,
     /// Way to allow it.
     skip: Option<String>,
+    /// Command that tests just this again.
+    repeat: Option<String>,
 }
 
 impl From<&Finding> for FindingStatus {
     fn from(finding: &Finding) -> Self {
-        let Finding { id, kind, message, during, first_at, fix, skip, details: _, source: _ } = finding.clone();
-        Self { id, kind, gap: kind.is_gap(), message, during, first_at, fix, skip }
+        let Finding { id, kind, message, during, first_at, fix, skip, repeat, details: _, source: _ } = finding.clone();
+        Self { id, kind, gap: kind.is_gap(), message, during, first_at, fix, skip, repeat }
     }
 }
 

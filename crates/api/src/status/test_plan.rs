@@ -1,11 +1,15 @@
 //! Plan of a test, as the status shows it.
 
+mod parts;
+
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Duration, names::label, spec::test::WorkloadRef, text};
+use crate::{Duration, advice::Author, names::label, spec::test::WorkloadRef, text};
+
+pub use parts::{PartKind, PlannedPart};
 
 /// Maximum size of an annotation with a plan or a command, in bytes.
 pub const MAX_ANNOTATION: usize = 16 << 10;
@@ -15,7 +19,8 @@ const MAX_COMMAND: usize = 2 << 10;
 /// Plan of a test. Until the operator has planned it, only the workload is set.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "Self", rename_all = "camelCase")]
+#[schemars(rename = "TestPlan")]
 pub struct TestPlan {
     /// Workload that is tested.
     pub workload_ref: WorkloadRef,
@@ -38,6 +43,7 @@ pub struct TestPlan {
     /// Time that the test takes for a healthy service.
     #[schemars(with = "Option<String>")]
     pub duration: Option<Duration>,
+
     /// Part of that time in which single dependencies are down.
     #[schemars(with = "Option<String>")]
     pub outage_time: Option<Duration>,
@@ -55,6 +61,12 @@ pub struct TestPlan {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Vec<String>>")]
     pub suspects: BTreeMap<String, Vec<Suspect>>,
+    /// Parts of the test, in the order of their results.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<PlannedPart>,
+    /// Whether the load only sends the request of a probe, because the user has named none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_default_path: bool,
     /// Reason why no drain can evict a pod of the workload.
     pub blocked_drain: Option<String>,
     /// Parts of the test that are left out.
@@ -62,10 +74,12 @@ pub struct TestPlan {
     pub left_out: Vec<LeftOut>,
     /// Label that the namespace lacks, as `KEY=VALUE`. Without it, only a dry run is possible.
     pub required_label: Option<String>,
-    /// Digest of the requests and the faults, for `spec.test.agreedPlan`.
+    /// Digest of the requests and the parts, for `spec.test.agreedPlan`.
     pub digest: Option<String>,
     /// Call of `kubectl soak test` that has started the test.
     pub command: Option<String>,
+    /// Command for the same requests and limits. The option `repeat` of a part completes it.
+    pub base_command: Option<String>,
 }
 
 /// Setting of a workload that makes requests fail while its pods are replaced.
@@ -115,6 +129,15 @@ impl TestPlan {
         plan.command = read(label::TEST_COMMAND).map(|command| text::cut(command, MAX_COMMAND));
         Some(plan)
     }
+
+    /// Returns who has written the run with a plan.
+    pub const fn author(plan: Option<&Self>) -> Author {
+        match plan {
+            None => Author::Run,
+            Some(Self { command: Some(_), .. }) => Author::Command,
+            Some(Self { command: None, .. }) => Author::Manifest,
+        }
+    }
 }
 
 /// Part of a test that is left out.
@@ -130,6 +153,9 @@ pub struct LeftOut {
     /// Whether a permission or a policy is the reason. `strict` refuses such a plan.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_denied: bool,
+    /// Whether the workload itself rules it out, so that it isn't a gap.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub does_not_apply: bool,
 }
 
 impl LeftOut {

@@ -8,6 +8,8 @@
 //! | Checkpoint | `Deserialize` of `RunState`, and [`parse_run_start`] for what precedes it |
 //! | Summary, cycle | `Deserialize` of `SummaryRecord` and `CycleRecord` |
 //!
+//! [`experiments`] reads the results that formats 5 to 7 have in the outputs of steps, and `parts` the names in their tests.
+//!
 //! [`table`] is the only place that knows the names of format 1. The stubs in the CRDs and the refusal of new objects come from it too.
 //!
 //! This folder may use the specs, the statuses and the records.
@@ -15,7 +17,9 @@
 mod causes;
 mod convert;
 mod digest;
+pub mod experiments;
 mod expressions;
+mod parts;
 mod read;
 mod rule;
 mod shortfalls;
@@ -28,6 +32,7 @@ use serde_json::Value;
 
 pub use causes::without_advice;
 pub use digest::is_earlier_digest;
+pub use parts::parts_of_names;
 pub use read::{Upgradable, parse};
 pub use rule::{Conversion, Field, Names, Rule, Segment, Shape, segments};
 pub(crate) use shortfalls::Shortfalls;

@@ -36,14 +36,14 @@ pub fn parse<T: Upgradable>(mut value: Value) -> Result<T, Error<serde_json::Err
 }
 
 macro_rules! upgradable {
-    ($($type:ty: $shape:ident,)+) => {$(
+    ($($type:ty: $shape:ident $(then $complete:path)?,)+) => {$(
         impl Upgradable for $type {
             fn shape() -> &'static Shape {
                 &table::$shape
             }
 
             fn deserialize_current<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                Self::deserialize(deserializer)
+                Self::deserialize(deserializer)$(.map($complete))?
             }
         }
 
@@ -68,6 +68,6 @@ upgradable! {
     SoakTemplateSpec: TEMPLATE,
     SoakScheduleSpec: SCHEDULE,
     SoakScheduleStatus: SCHEDULE_STATUS,
-    CycleRecord: CYCLE_RECORD,
-    SummaryRecord: SUMMARY_RECORD,
+    CycleRecord: CYCLE_RECORD then super::experiments::complete_record,
+    SummaryRecord: SUMMARY_RECORD then super::parts::complete_summary,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 
-use super::health::{EXTRA_FAILURES, latency_limit};
+use super::health::{EXTRA_FAILURES, latency_limit, most_frequent_cause};
 use soak_analysis::load::{Tally, Tick, cause};
 use soak_api::{
     checkpoint::{LoadHealth, SecondCounts},
@@ -28,6 +28,7 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64)
     second.ended = second.ended.saturating_add(tally.requests);
     second.failed = second.failed.saturating_add(tally.failures);
     second.timed_out = second.timed_out.saturating_add(tally.causes.get(cause::TIMEOUT).copied().unwrap_or(0));
+    second.cause = most_frequent_cause(tally).or(second.cause.take());
     second.was_unanswered |= tick.unanswered > 0;
     let majority = if tally.failures > tally.successes() { &tally.failed } else { &tally.succeeded };
     let median = majority.quantile(0.5).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
@@ -37,9 +38,9 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64)
 }
 
 /// Returns the seconds that lie completely within a time.
-fn within(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> Vec<SecondCounts> {
+fn within(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> Vec<&SecondCounts> {
     let is_inside = |number: i64| from.timestamp() + 1 < number && number < until.timestamp();
-    health.course.iter().filter(|(number, _)| is_inside(**number)).map(|(_, counts)| *counts).collect()
+    health.course.iter().filter(|(number, _)| is_inside(**number)).map(|(_, counts)| counts).collect()
 }
 
 /// Returns whether a request has timed out since a time.
@@ -50,7 +51,7 @@ pub(crate) fn has_timeout(health: &LoadHealth, since: DateTime<Utc>) -> bool {
 /// Returns what has happened to the requests of a time, compared with the time before the first fault.
 pub(crate) fn find_effect(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> RequestEffect {
     let seconds = within(health, from, until);
-    let sum = |count: fn(&SecondCounts) -> u64| seconds.iter().map(count).fold(0, u64::saturating_add);
+    let sum = |count: fn(&SecondCounts) -> u64| seconds.iter().copied().map(count).fold(0, u64::saturating_add);
     let (due, ended, failed) = (sum(|it| it.due), sum(|it| it.ended), sum(|it| it.failed));
     let mut medians: Vec<u64> = seconds.iter().filter(|it| it.ended > 0).map(|it| it.median_microseconds).collect();
     medians.sort_unstable();
@@ -70,4 +71,9 @@ pub(crate) fn find_effect(health: &LoadHealth, from: DateTime<Utc>, until: DateT
         return RequestEffect::Hang;
     }
     if median > latency_limit(health) { RequestEffect::Slow { seconds: median } } else { RequestEffect::Succeed }
+}
+
+/// Returns the cause of most failures in the second of a time that had most of them.
+pub(crate) fn find_error(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> Option<String> {
+    within(health, from, until).into_iter().max_by_key(|second| second.failed)?.cause.clone()
 }

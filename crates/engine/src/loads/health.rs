@@ -3,7 +3,7 @@
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
 
 use soak_analysis::load::{Tally, Tick, cause};
-use soak_api::checkpoint::LoadHealth;
+use soak_api::{checkpoint::LoadHealth, format};
 
 /// Time for which a load must be healthy, in seconds.
 pub(crate) const HEALTHY_SECONDS: u8 = 5;
@@ -33,6 +33,32 @@ impl Symptom {
         !matches!(self, Self::Failures { cause, .. } if cause != cause::TIMEOUT)
     }
 
+    /// Returns the time for which requests wait, in seconds.
+    pub(crate) const fn delay(&self) -> f64 {
+        if let Self::Slow { p95, .. } = self { *p95 } else { f64::INFINITY }
+    }
+
+    /// Returns a clause about the symptom. After a fault, it says that the symptom persists.
+    pub(crate) fn describe(&self, persists: bool) -> String {
+        let still = if persists { " still" } else { "" };
+        match self {
+            Self::Failures { share, cause } => {
+                let part = if *share >= 1.0 { "all".into() } else { format!("{} of the", format::value(*share, "%")) };
+                if *cause == cause::status(429) {
+                    format!("a rate limit{still} refuses {part} requests ({cause})")
+                } else if *cause == cause::status(403) {
+                    format!("a ban or a missing permission{still} refuses {part} requests ({cause})")
+                } else {
+                    format!("{part} requests{still} fail ({})", cause::describe(cause))
+                }
+            }
+            Self::Hanging => format!("requests{still} get no response"),
+            Self::Slow { p95, normal } => {
+                format!("the P95 is{still} {} instead of {}", format::duration(*p95), format::duration(*normal))
+            }
+        }
+    }
+
     /// Returns the name that symptoms with a common cause share. A delay shows as slow, hanging or failed requests, depending on its length.
     pub(crate) fn kind(&self) -> &str {
         match self {
@@ -43,8 +69,7 @@ impl Symptom {
 }
 
 /// Adds a tick, whose requests are in `tally`. Only the built-in generator has the number of requests that were `due`.
-pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64, is_in_fault: bool) {
-    health.is_disturbed |= is_in_fault;
+pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64) {
     if !health.is_disturbed {
         health.normal.merge(&tally.coarse());
     }
@@ -62,13 +87,15 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64,
     // A load that sends nothing proves nothing.
     let has_sent = health.seconds.values().any(|it| it.ended.requests > 0 || it.due > 0 || it.was_unanswered);
     if !has_sent || health.seconds.len() + 1 < HEALTHY_SECONDS.into() {
-        health.healthy_since = None;
+        (health.healthy_since, health.unhealthy_since) = (None, None);
         return;
     }
     health.judged_until = health.judged_until.max(tick.until);
     if find_symptom(health).is_some() {
         (health.healthy_since, health.unhealthy_at) = (None, Some(health.judged_until));
+        health.unhealthy_since.get_or_insert(health.judged_until);
     } else {
+        health.unhealthy_since = None;
         health.healthy_since.get_or_insert(health.judged_until - 1_000 * i64::from(HEALTHY_SECONDS));
     }
 }
@@ -79,13 +106,25 @@ pub(super) fn latency_limit(health: &LoadHealth) -> f64 {
     normal.map_or(1.0, |normal| (LATENCY_FACTOR * normal).max(normal + LATENCY_SECONDS))
 }
 
+/// Returns why a load isn't normal. Failures of most requests never are, even if the load has had them from its start.
+pub(crate) fn find_abnormality(health: &LoadHealth) -> Option<Symptom> {
+    find_symptom(health).or_else(|| find_failures(&Tally::sum(health.seconds.values().map(|it| &it.ended)), 0.5))
+}
+
+fn find_failures(ended: &Tally, max_share: f64) -> Option<Symptom> {
+    let share = ended.failure_rate().filter(|share| *share > max_share)?;
+    Some(Symptom::Failures { share, cause: most_frequent_cause(ended).unwrap_or_default() })
+}
+
+pub(super) fn most_frequent_cause(tally: &Tally) -> Option<String> {
+    tally.causes.iter().max_by_key(|(_, count)| **count).map(|(cause, _)| cause.clone())
+}
+
 /// Returns how the last seconds differ from normal, or `None` if they are healthy.
 pub(crate) fn find_symptom(health: &LoadHealth) -> Option<Symptom> {
     let ended = Tally::sum(health.seconds.values().map(|it| &it.ended));
-    let share = ended.failure_rate().unwrap_or(0.0);
-    if share > health.normal.failure_rate().unwrap_or(0.0) + EXTRA_FAILURES {
-        let cause = ended.causes.iter().max_by_key(|(_, count)| **count).map(|(cause, _)| cause.clone());
-        return Some(Symptom::Failures { share, cause: cause.unwrap_or_default() });
+    if let Some(failures) = find_failures(&ended, health.normal.failure_rate().unwrap_or(0.0) + EXTRA_FAILURES) {
+        return Some(failures);
     }
     let normal = health.normal.latency().quantile(0.95);
     let limit = latency_limit(health);
@@ -122,7 +161,8 @@ mod tests {
                 tally.record(Duration::from_millis(milliseconds), (request < failed).then_some("HTTP429"));
             }
             let tick = Tick { from: 1_000 * number, until: 1_000 * (number + 1), ..Tick::default() };
-            add(&mut health, &tick, &tally, tally.requests + hanging, number >= 20);
+            health.is_disturbed = number >= 20;
+            add(&mut health, &tick, &tally, tally.requests + hanging);
         }
         health
     }

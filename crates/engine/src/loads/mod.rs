@@ -12,6 +12,7 @@ pub(crate) mod health;
 mod impact;
 mod operations;
 mod readiness;
+mod responses;
 mod results;
 mod scripts;
 mod ticks;
@@ -45,7 +46,7 @@ pub(super) use verdict::{Note, Unjudged, find_unjudged_failure, notes};
 pub(super) struct View {
     /// States of the `load` steps.
     pub steps: BTreeMap<StepKey, StepObservation>,
-    /// Health of the loads for whose recovery steps wait.
+    /// Health of the loads of a test, and of those for whose recovery steps wait.
     pub health: BTreeMap<String, LoadHealth>,
     /// Whether a load is starting again after a suspension. No step starts until it is ready.
     pub are_resuming: bool,
@@ -148,7 +149,7 @@ fn advance_load<'a>(
         Some(index) => index,
         None if demand == Demand::Stop && key.is_none() => return None,
         None => {
-            status.loads.push(new_status(plan, load_plan));
+            status.loads.push(new_status(plan, load_plan, status.test_plan.is_some()));
             status.loads.len() - 1
         }
     };
@@ -276,14 +277,14 @@ pub(crate) fn find_pause(plan: &Plan, status: &RunState) -> Option<Pause> {
     })
 }
 
-fn new_status(plan: &Plan, load: &LoadPlan) -> LoadStatus {
+fn new_status(plan: &Plan, load: &LoadPlan, is_test: bool) -> LoadStatus {
     let requests = plan.request_names(load).into_iter().map(|name| (name.to_owned(), Tally::default())).collect();
     LoadStatus {
         name: load.name.clone(),
         generator: load.spec.generator(),
         workers: load.workers,
         expects_no_reply: load.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|it| it.expect.is_none())),
-        health: plan.awaits_recovery_of(&load.name).then(Box::default),
+        health: (is_test || plan.awaits_recovery_of(&load.name)).then(Box::default),
         totals: LoadResults { requests, ..LoadResults::default() },
         ..LoadStatus::default()
     }

@@ -11,6 +11,11 @@ use soak_api::{
     checkpoint::{Cause, Failure},
     format, text,
 };
+use soak_api::{
+    advice,
+    advice::{Author, TestOption},
+    status::test_plan::TestPlan,
+};
 use soak_plan::WorkerState;
 
 /// Time after which a load fails if only failed requests have ended, in milliseconds.
@@ -106,7 +111,8 @@ impl Decision<'_, '_> {
             _ if !self.faults.is_empty() => {}
             [] if is_complete => {}
             [_, ..] if is_complete && elapsed >= FAILING_TIME || is_done => {
-                let message = describe_failing(&failing, failing.len() < first.len());
+                let message =
+                    describe_failing(&failing, failing.len() < first.len(), TestPlan::author(self.context.test_plan()));
                 let hint = self.plan.spec.connection_hint.as_ref().filter(|_| !self.has_got_response());
                 let hint = hint.map_or_default(|hint| format!("; {hint}"));
                 return self.fail(&format!("{message}{}{hint}", self.describe_error()));
@@ -165,7 +171,7 @@ fn is_status(name: &str) -> bool {
 }
 
 /// Names the requests that have never succeeded. If others have, the load can do without them.
-fn describe_failing(names: &[&str], have_others_succeeded: bool) -> String {
+fn describe_failing(names: &[&str], have_others_succeeded: bool, author: Author) -> String {
     let listed = &names[..names.len().min(MAX_NAMED)];
     let others = if names.len() > MAX_NAMED { format!(" and {} more", names.len() - MAX_NAMED) } else { String::new() };
     let subject = match listed {
@@ -174,7 +180,14 @@ fn describe_failing(names: &[&str], have_others_succeeded: bool) -> String {
         _ => format!(" with the names {}{others}", listed.join(", ")),
     };
     let fix = if have_others_succeeded {
-        format!(" (to go without, remove them from the load, as --exclude {} does for --openapi)", listed.join(","))
+        advice![
+            " (to go without, remove them from the load, as ",
+            TestOption::Exclude.list(listed),
+            " does for ",
+            TestOption::Openapi,
+            ")"
+        ]
+        .word(author)
     } else {
         String::new()
     };

@@ -98,6 +98,7 @@ impl Decision<'_, '_> {
         if let Some(user) = tick.needs_user {
             return self.change_user(index, user.get());
         }
+        let tick = &self.judge_responses(tick);
         let slot = &mut self.activation.slots[index];
         let Some(worker) = &mut slot.worker else { return };
         let point = Point::from(&**tick);
@@ -137,7 +138,7 @@ impl Decision<'_, '_> {
             if let Some(health) = &mut self.load.health {
                 let due = if self.plan.spec.script().is_some() { 0 } else { tick.started.saturating_add(tick.dropped) };
                 let tally = Tally::sum(tick.requests.values());
-                health::add(health, tick, &tally, due, is_in_fault);
+                health::add(health, tick, &tally, due);
                 if impact::is_examining(self.faults) {
                     course::add(health, tick, &tally, due);
                 } else {

@@ -13,6 +13,8 @@ const MAX_EXCEPTION: usize = 200;
 pub(crate) struct Note {
     pub load: String,
     pub message: String,
+    /// The same without the name of the load, and without the details that only the author of a spec can act on.
+    pub summary: String,
     /// Whether too little of the load was sent or answered.
     pub prevents_success: bool,
 }
@@ -57,6 +59,7 @@ fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
     let obstacle = find_obstacle(plan, load);
     let prevents_success = obstacle.is_some() || load.totals.total().requests == 0 && !sends_no_requests(load);
     let mut parts: Vec<String> = obstacle.into_iter().chain([describe_total(load)]).collect();
+    let summary = parts.join(", ");
     parts.extend(name_requests(load));
     parts.extend(describe_problems(plan, load));
     if load.expects_no_reply {
@@ -66,7 +69,12 @@ fn note(plan: &LoadPlan, load: &LoadStatus) -> Note {
         load.totals.last_exception.iter().map(|it| format!("last exception: {}", text::cut(it, MAX_EXCEPTION))),
     );
     parts.extend(load.warnings.iter().map(|warning| format!("warning: {}", warning.message())));
-    Note { load: load.name.clone(), message: format!("load {}: {}", load.name, parts.join(", ")), prevents_success }
+    Note {
+        load: load.name.clone(),
+        message: format!("load {}: {}", load.name, parts.join(", ")),
+        summary,
+        prevents_success,
+    }
 }
 
 /// Returns why the results of a load prove too little.
@@ -83,13 +91,11 @@ fn find_obstacle(plan: &LoadPlan, load: &LoadStatus) -> Option<String> {
     let total = load.totals.total();
     let Tally { requests, denied, .. } = total;
     if denied > requests / 2 {
-        return Some(format!("{denied} of {requests} requests got a 401 or a 403, so check the credentials"));
+        return Some(format!("{denied} of {requests} requests got a 401 or a 403, so the credentials are wrong"));
     }
     // A load that only runs during a fault can be meant to fail.
     if total.was_always_rejected() && requests > load.totals.in_faults.requests {
-        return Some(
-            "no request got a 2xx or 3xx, so check the paths and the base path of the API (--base-path)".into(),
-        );
+        return Some("no request got a 2xx or 3xx, so the paths or the base path of the API are wrong".into());
     }
     (unanswered > 0.5).then(|| format!("the script got no response for {} of its time", percent(unanswered)))
 }

@@ -77,7 +77,11 @@ pub(crate) fn longest_gap(plan: &Plan, status: &RunState) -> Option<MonitorGap> 
     } else {
         latest.map_or("its requests or evaluations failed", |alert| &alert.cause)
     };
-    let message = format!("monitor {name} could not be evaluated for {share}% of the run: {cause}");
+    let message = if status.test_plan.is_some() {
+        format!("the pods couldn't be watched for {share}% of the test: {cause}")
+    } else {
+        format!("monitor {name} could not be evaluated for {share}% of the run: {cause}")
+    };
     Some(MonitorGap { is_long: percent >= 50, message })
 }
 

@@ -380,7 +380,7 @@ fn record_firing(alert: &Alert, alerts: &mut Alerts, context: &mut Context<'_>) 
     monitor.fired = monitor.fired.saturating_add(1);
 }
 
-fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStatus {
+pub(crate) fn monitor_status<'a>(alerts: &'a mut Alerts, name: &str) -> &'a mut MonitorStatus {
     let at = alerts.monitors.iter().position(|monitor| monitor.name == name).unwrap_or_else(|| {
         alerts.monitors.push(MonitorStatus { name: name.to_owned(), ..MonitorStatus::default() });
         alerts.monitors.len() - 1

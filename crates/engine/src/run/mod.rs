@@ -36,6 +36,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Context, loads, monitor};
 use crate::{
     busy_node::Overloads,
+    evidence::{self, changes::Disturbances},
     terminate,
     time::clock_skew,
     verdict::{
@@ -88,6 +89,7 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     clusters::update_status(plan, status, context);
     let stored_alerts = status.alerts.clone();
     context.overloads = Overloads::find(plan, status, context);
+    context.disturbances = Disturbances::find(plan, status, context);
     monitor::advance(plan, status, context);
     checks::restore_samples(plan, status, context);
     let pending = status.records.pending_upload.len();
@@ -252,6 +254,7 @@ fn advance_once(plan: &Plan, status: &mut RunState, context: &mut Context<'_>) {
     }
     checks::add_recent(plan, &counted, status, context);
     monitor::builds::advance(plan, status, context);
+    evidence::check(plan, status, context);
     checks::release::versions::advance(plan, status, context);
     if leaks::residues::advance(plan, status, context) {
         // The cycle of an adaptive fault can be the only one, so its end would be late.

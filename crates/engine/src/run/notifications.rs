@@ -200,7 +200,10 @@ fn find_new(before: &RunState, status: &RunState, context: &Context<'_>) -> Vec<
         let failures = before.cycles.consecutive_failures;
         if cycle.outcome == Outcome::Failed && failures == 0 {
             let reason = cycle.failure.as_ref().map_or_default(|it| it.reason.clone());
-            let message = format!("Cycle {} failed: {}", cycle.number, cycle.reason);
+            let message = match status.findings.first().filter(|it| status.test_plan.is_some() && !it.kind.is_gap()) {
+                Some(finding) => format!("The test has found an error: {}", finding.message),
+                None => format!("Cycle {} failed: {}", cycle.number, cycle.reason),
+            };
             let kind = NotificationKind::CycleFailed;
             found.push(Notification { record, ..new(kind, Severity::Warning, reason, &message) });
         } else if cycle.outcome == Outcome::Succeeded && failures > 0 {

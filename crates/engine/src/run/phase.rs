@@ -11,7 +11,7 @@ use super::{
     objects,
     step::{self, StepInput},
 };
-use crate::{Context, SectionContext, attempt_key, faults, monitor, roles, time::outages};
+use crate::{Context, SectionContext, attempt_key, evidence, faults, monitor, roles, time::outages};
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure, Outcome, PhaseStatus, StepState, StepStatus, TrackedObject},
@@ -54,11 +54,7 @@ pub(crate) fn new(plan: &PhasePlan, at: DateTime<Utc>) -> PhaseStatus {
         had_outage: false,
         delayed_at: None,
         must_stop: false,
-        steps: plan
-            .steps
-            .iter()
-            .map(|step_plan| StepStatus { name: step_plan.path.clone(), ..StepStatus::default() })
-            .collect(),
+        steps: plan.steps.iter().map(step::new).collect(),
     }
 }
 
@@ -73,7 +69,7 @@ pub(crate) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTim
         failure = None;
     }
     (phase.finished_at, phase.outcome, phase.delayed_at) = (None, None, None);
-    for status in &mut phase.steps {
+    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps) {
         match (status.state, &failure) {
             (StepState::Failed, _) => step::record_failed_attempt(status, failed_at),
             // No step has failed, so the timeout of the phase would not be visible in the record.
@@ -84,12 +80,7 @@ pub(crate) fn start_retry(plan: &PhasePlan, phase: &mut PhaseStatus, at: DateTim
             _ => {}
         }
         let previous_attempts = std::mem::take(&mut status.previous_attempts);
-        *status = StepStatus {
-            name: std::mem::take(&mut status.name),
-            attempt: status.attempt,
-            previous_attempts,
-            ..StepStatus::default()
-        };
+        *status = StepStatus { attempt: status.attempt, previous_attempts, ..step::new(step_plan) };
     }
 }
 
@@ -102,13 +93,7 @@ pub(crate) fn advance(
     context: &mut Context<'_>,
 ) {
     let before = section.evaluates_expressions.then(|| phase.steps.clone());
-    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps).filter(|(_, status)| status.state.is_live()) {
-        let input = section.step_input(plan, step_plan, phase.failure.as_ref());
-        step::observe(&input, status, context);
-        if status.state == StepState::Succeeded {
-            objects::mark_deleted(&input, status, tracked, context);
-        }
-    }
+    observe_steps(plan, phase, tracked, section, context);
     if before.is_some_and(|before| before != phase.steps) {
         // The next expressions can read the results of these steps, which `scope` doesn't have yet.
         return;
@@ -189,7 +174,10 @@ pub(crate) fn advance(
                 && let Some((reason, problem)) = monitor::find_failure(section, &step_plan.conditions(), context)
             {
                 step::fail(status, reason, &problem, context.now);
-            } else if starts && is_wanted(step_plan, status, &step_plan.scope(section.scope), context) {
+            } else if starts
+                && is_wanted(step_plan, status, &step_plan.scope(section.scope), context)
+                && evidence::parts::may_start(&plan.name, step_plan, status, context)
+            {
                 let input = section.step_input(plan, step_plan, None);
                 step::start(&input, status, roles::step_cluster(step_plan, section.roles), tracked, context);
                 // A step can finish when it starts, such as a sleep of zero seconds.
@@ -205,6 +193,26 @@ pub(crate) fn advance(
     }
     if complete {
         stop_background_steps(plan, phase, section, context);
+    }
+}
+
+/// Updates the live steps from their observations.
+fn observe_steps(
+    plan: &PhasePlan,
+    phase: &mut PhaseStatus,
+    tracked: &mut [TrackedObject],
+    section: &SectionContext<'_>,
+    context: &mut Context<'_>,
+) {
+    for (step_plan, status) in plan.steps.iter().zip(&mut phase.steps).filter(|(_, status)| status.state.is_live()) {
+        let input = section.step_input(plan, step_plan, phase.failure.as_ref());
+        step::observe(&input, status, context);
+        if status.state == StepState::Succeeded {
+            objects::mark_deleted(&input, status, tracked, context);
+        }
+    }
+    if phase.failure.is_none() {
+        phase.steps.iter_mut().for_each(evidence::parts::excuse_unstarted);
     }
 }
 

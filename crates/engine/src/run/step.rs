@@ -12,12 +12,13 @@ use std::borrow::Cow;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::objects;
-use crate::{Context, backoff, time::outages::is_outdated};
+use crate::{Context, backoff, evidence, time::outages::is_outdated};
 use result::{check_assertions, finish_attempt};
 use retry::{count_failure, record_lost_attempt, retry_or_fail};
 use soak_api::{
     Reason,
     checkpoint::{Failure, MAX_TRACKED_OBJECTS, OutputValue, StepState, StepStatus, TrackedObject},
+    findings::ExperimentResult,
     spec::step::{Awaits, InjectStep, Runner, StartBehavior},
     text,
 };
@@ -30,7 +31,6 @@ use stopping::{check_timeout, continue_stopping, finish_stopping, finish_unstart
 
 pub(crate) use retry::{failure_from_status, is_condition_met, record_failed_attempt, will_be_retried};
 
-pub(crate) use recovery::symptom_kinds;
 pub(crate) use result::output_bytes;
 
 pub(crate) use stopping::{cancel_retry, delays_timeout, stop};
@@ -57,6 +57,14 @@ pub(crate) struct StepInput<'a> {
     pub scope: Cow<'a, Scope>,
     /// Failure for which the phase is being stopped.
     pub cause: Option<&'a Failure>,
+}
+
+/// Returns the status of a step that has not started.
+pub(crate) fn new(plan: &StepPlan) -> StepStatus {
+    let experiment = plan
+        .experiment_kind()
+        .map(|kind| Box::new(ExperimentResult { kind: Some(kind), ..ExperimentResult::default() }));
+    StepStatus { name: plan.path.clone(), experiment, ..StepStatus::default() }
 }
 
 /// Starts the next attempt: records it in the status and requests the effect that performs it.
@@ -133,6 +141,10 @@ fn reset_for_next_attempt(step: &mut StepStatus, started_at: DateTime<Utc>) {
     (step.transient, step.class, step.pod, step.node, step.exit_code) = (None, None, None, None, None);
     step.outputs.clear();
     step.failed_pods = None;
+    if let Some(experiment) = &mut step.experiment {
+        **experiment =
+            ExperimentResult { kind: experiment.kind, before: experiment.before, ..ExperimentResult::default() };
+    }
 }
 
 /// Keeps a step waiting while its cluster is unreachable. The attempt fails after the timeout of the step. If the credentials were deleted with the
@@ -216,8 +228,14 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
         step.ready |= plan.background;
         let started = step.started_at.unwrap_or(context.now);
         let is_prolonged = plan.action.pauses_loads() && context.prolongs_pause;
-        if step.state == StepState::Stopping || context.has_reached(started + pause.as_chrono()) && !is_prolonged {
+        let ended_at = started + pause.as_chrono();
+        if step.state == StepState::Stopping {
             finish_attempt(input, step, StepResult::succeeded(), context);
+        } else if context.has_reached(ended_at)
+            && !is_prolonged
+            && let Some(result) = evidence::parts::finish_pause(&key.phase, plan, ended_at, context)
+        {
+            finish_attempt(input, step, result, context);
         }
         return;
     }

@@ -32,7 +32,7 @@ fn complete_phase(plan: &PhasePlan, phase: &mut PhaseStatus) {
         let is_ahead = next.state == StepState::Waiting && (next.attempt == 0 || !fault.state.is_final());
         if !is_ahead && !next.state.is_final() && fault.reason == Reason::NotRecovered {
             // The replacement has begun, and its result decides whether the pods are to blame.
-            Diagnosis::Open.write(&mut fault.outputs);
+            fault.experiment_mut().diagnosis = Some(Diagnosis::Open);
         }
         let state = if is_ahead { StepState::Waiting } else { StepState::Skipped };
         for (offset, step) in [(1, pause), (2, trial)] {

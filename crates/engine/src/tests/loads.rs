@@ -270,7 +270,7 @@ fn invented_ids_are_named_but_wrong_credentials_prove_nothing() {
         (tally.client_errors, tally.denied) = (RATE, RATE);
     });
     assert!(
-        status.phase != RunPhase::Succeeded && status.message.contains("check the credentials"),
+        status.phase != RunPhase::Succeeded && status.message.contains("the credentials are wrong"),
         "{}",
         status.message
     );

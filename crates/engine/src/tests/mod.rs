@@ -8,6 +8,7 @@ mod completion;
 mod control;
 mod control_flow;
 mod cpu;
+mod evidence;
 mod explore;
 mod for_each;
 mod identity;

@@ -185,8 +185,12 @@ fn pods_must_prove_two_versions_in_comparable_phases() {
     let (old, new) = (("shop:1", "a"), ("shop:2", "b"));
     for (pods, phase, part) in [
         (with([("mirror/shop@a", "a"), ("mirror/shop@b", "b"), ("mirror/shop@a", "a")]), RunPhase::Succeeded, ""),
-        (with([old, old, old]), RunPhase::Inconclusive, "pod shop-0 runs shop:1 in the phase new, as in the phase old"),
-        (with([old, new, new]), RunPhase::Inconclusive, "runs shop:2 in the phase again"),
+        (
+            with([old, old, old]),
+            RunPhase::Inconclusive,
+            "pod shop-0 runs shop:1 in the period new, as in the period old",
+        ),
+        (with([old, new, new]), RunPhase::Inconclusive, "runs shop:2 in the period again"),
         (with([old, ("shop:1", "b"), old]), RunPhase::Inconclusive, "has moved, so pod shop-0 now runs b instead of a"),
         (with([old, ("shop:2", "b c"), old]), RunPhase::Inconclusive, "shop:2 run different builds, b and c"),
         (Pods { counts: [2, 4, 2], ..PODS }, RunPhase::Inconclusive, "they had 2 to 4 pods"),

@@ -173,7 +173,7 @@ impl Shop {
                 let section = self.world.run.status.as_mut().unwrap().current_section.as_mut().unwrap();
                 let steps = &mut section.phases[1].steps;
                 steps.retain(|step| !step.name.ends_with("/pause") && !step.name.ends_with("/resume"));
-                steps[0].outputs.remove(soak_api::spec::step::InjectStep::DIAGNOSIS);
+                steps[0].experiment_mut().diagnosis = None;
                 self.world.crash();
                 self.world.restarted_at = Some(self.world.now);
             }

@@ -285,7 +285,13 @@ impl World {
         let status = self.status();
         let mut steps = BTreeMap::new();
         for (key, _) in live_attempts(&status) {
-            let observation = self.step_observations.get(&key).cloned().unwrap_or_else(|| self.observe_step(&key));
+            let mut observation = self.step_observations.get(&key).cloned().unwrap_or_else(|| self.observe_step(&key));
+            // Tests write the effect of a fault as outputs, which is shorter.
+            if let StepObservation::Finished(result) = &mut observation
+                && result.experiment.is_none()
+            {
+                result.experiment = soak_api::stored::experiments::from_outputs("", &result.outputs);
+            }
             steps.insert(key, observation);
         }
         let section =

@@ -5,18 +5,15 @@ use std::collections::BTreeMap;
 use chrono::{DateTime, Utc};
 
 use super::checks::leaks;
-use crate::{Context, faults, monitor, signals};
+use crate::{Context, monitor, signals};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
-    findings::{FaultBehavior, Finding, Incidents, Lifecycle, MAX_STATUS_FINDINGS, Outage},
+    findings::{ExperimentResult, Finding, Incidents, Lifecycle, MAX_STATUS_FINDINGS},
     records::{AlertRecord, CycleRecord, Environment, LoadRecord, MonitorRecord, RunRef, SummaryRecord, Verdict},
-    spec::{monitor::AlertPolicy, step::InjectStep},
+    spec::monitor::AlertPolicy,
 };
-use soak_plan::{
-    Plan,
-    run::{LoadRecovery, Trouble},
-};
+use soak_plan::Plan;
 
 /// Returns the part of the record of a section that the status has.
 pub(crate) fn record(plan: &Plan, section: &SectionStatus, status: &RunState, now: DateTime<Utc>) -> CycleRecord {
@@ -49,11 +46,7 @@ fn add_spec(plan: &Plan, section: SectionKind, incidents: &mut Incidents) {
     incidents.policy.clone_from(&plan.criteria.policy);
     for fault in incidents.faults.iter_mut().map(|result| &mut result.fault) {
         let Some(step) = plan.step(section, &fault.phase, &fault.step) else { continue };
-        if step.load_recovery.as_ref().is_some_and(LoadRecovery::is_outage) {
-            fault.behavior = Some(FaultBehavior::Outage);
-        } else if let Some(template) = step.action.injection() {
-            fault.behavior = faults::behavior(Trouble::of(template));
-        }
+        fault.behavior = step.experiment_kind();
     }
 }
 
@@ -97,15 +90,17 @@ fn count_events(status: &RunState) -> impl PartialEq + use<> {
     let fired = status.monitors().iter().map(|monitor| u64::from(monitor.fired)).sum::<u64>();
     let restarts = status.monitors().iter().flat_map(|it| &it.restarts).map(|restart| restart.seen_at).max();
     // A finding about an alert names the peers of a fault, which only its result has.
-    let ended = steps.filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
-    (sections, ends, ended.count(), fired, restarts, count_examined(status))
+    let ended = steps.clone().filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
+    let diagnoses: Vec<_> = steps.filter_map(|step| step.experiment().diagnosis).collect();
+    (sections, ends, ended.count(), fired, restarts, count_examined(status), diagnoses)
 }
 
 /// Returns the number of finished steps of the current section that have something for the rules.
 fn count_examined(status: &RunState) -> usize {
     let steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
     let has_result = |step: &StepStatus| {
-        [Outage::OUTPUT, InjectStep::HUNG_CONNECTIONS].iter().any(|it| step.outputs.contains_key(*it))
+        let ExperimentResult { effect, uncertainty, .. } = step.experiment();
+        effect.outage.is_some() || effect.hung_connections.is_some() || uncertainty.is_some()
     };
     steps.filter(|step| step.state.is_final() && has_result(step)).count()
 }

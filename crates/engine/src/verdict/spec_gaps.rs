@@ -6,8 +6,9 @@ use soak_api::{
     checkpoint::Cause,
     findings::{Finding, FindingKind},
     records::{NO_WORK, only_watches},
+    status::test_plan::TestPlan,
 };
-use soak_findings::{REPEAT, words};
+use soak_findings::words;
 use soak_plan::Plan;
 
 /// Maximum number of faults and of monitors that are named.
@@ -15,6 +16,8 @@ const MAX_NAMED: usize = 5;
 
 /// Returns the gaps of a run that has finished its cycles, the most important one of each kind first.
 pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
+    let author = TestPlan::author(status.test_plan.as_deref());
+    let repeat = soak_findings::repeat_without_cause().word(author);
     let mut all = Vec::new();
     if let Some(loads::Unjudged { load, message }) = loads::find_unjudged_failure(plan, status) {
         let fix = "read the errors of the load in the report; if they are expected, add a check that allows them";
@@ -23,11 +26,12 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
     }
     all.extend(busy_node::find_gap_outside_of_cycles(status));
     if let Some(message) = signals::describe_worst(status) {
-        let fix = "set forceCollections: false, or start Node.js with --inspect";
+        let fix =
+            &format!("set {}, or start Node.js with --inspect", soak_findings::without_signals(author).word(author));
         all.push(Finding { source: Cause::Signal, ..new(FindingKind::Incomplete, "signal", message, fix) });
     }
     if let Some(gap) = monitor::longest_gap(plan, status) {
-        all.push(new(kind(gap.is_long), "monitors", gap.message, REPEAT));
+        all.push(new(kind(gap.is_long), "monitors", gap.message, &repeat));
     }
     let without_pods = monitor::without_pods(plan, status);
     for (name, pods) in without_pods.iter().take(MAX_NAMED) {
@@ -47,11 +51,13 @@ pub(super) fn find(plan: &Plan, status: &RunState) -> Vec<Finding> {
         ));
     }
     all.extend(find_fault_gaps(plan, status));
-    for loads::Note { load, message, .. } in loads::notes(plan, status).into_iter().filter(|it| it.prevents_success) {
-        let gap = new(kind(true), &format!("load/{load}"), message, REPEAT);
+    for loads::Note { load, message, summary, .. } in
+        loads::notes(plan, status).into_iter().filter(|it| it.prevents_success)
+    {
+        let gap = new(kind(true), &format!("load/{load}"), if author.has_test() { summary } else { message }, &repeat);
         all.push(Finding { source: Cause::Load { load }, ..gap });
     }
-    if tests_no_work(plan) {
+    if tests_no_work(plan) && !author.has_test() {
         all.push(new(kind(false), "work", NO_WORK.into(), "add a load, or a step that gives the pods work"));
     }
     // The name of the pod would change the ID.

@@ -64,6 +64,7 @@ fn describe_residue(
         first_at: earlier.max(Some(residue.since)),
         details: Vec::new(),
         fix: advice.fix,
+        repeat: None,
         skip: run.allow(advice.allow.as_ref()),
         source: Cause::Check { check: check.status.name.clone() },
     };

@@ -27,22 +27,11 @@ pub(crate) fn find<'a>(run: &'a Run<'_>) -> impl Iterator<Item = Found> + 'a {
     let failed = run.summary.checks.iter().take(MAX_CHECKS).filter(|check| check.status.outcome == Outcome::Failed);
     // An event that makes a run inconclusive has also spoiled its figures.
     let is_valid = run.summary.verdict.phase != RunPhase::Inconclusive;
-    let certain = failed.filter(move |check| is_valid && (run.is_judged() || is_certain(&check.evidence)));
+    let has_all_samples = run.is_judged() && !(run.is_test() && run.has_ended_early());
+    let certain = failed.filter(move |check| is_valid && (has_all_samples || check.evidence.is_certain()));
     certain.flat_map(|check| {
         if check.evidence.leak.is_some() { leaks::describe(run, check) } else { vec![describe(run, check)] }
     })
-}
-
-/// Returns whether further cycles are unlikely to change the failure of a check.
-fn is_certain(evidence: &Evidence) -> bool {
-    let is_extreme = match evidence.statistic {
-        Some(Statistic::Max) => exceeded(evidence).is_some(),
-        Some(Statistic::Min) => evidence.value < evidence.min,
-        Some(Statistic::FailureRate) => evidence.max.is_some_and(|max| max <= 0.0),
-        _ => false,
-    };
-    let is_defect = evidence.leak.is_some() || evidence.is_idle_cpu || evidence.breaks_responses();
-    evidence.compared_phases.is_empty() && (is_extreme || is_defect || evidence.window.is_some())
 }
 
 /// Returns the value and the maximum of a check whose value is too high.
@@ -70,17 +59,22 @@ fn classify(run: &Run<'_>, evidence: &Evidence) -> (FindingKind, Rank) {
 fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
     let CheckResult { status, evidence } = check;
     let (kind, rank) = classify(run, evidence);
-    let described = match kind {
-        FindingKind::Spin | FindingKind::ChangedResponse => Some(status.message.clone()),
-        FindingKind::Regression if evidence.statistic != Some(Statistic::Change) => Some(status.message.clone()),
-        FindingKind::LostRequests => requests::describe(run, evidence),
-        FindingKind::Leak if !evidence.is_partial() => describe_growth(run, evidence),
-        FindingKind::LogMatch if !evidence.is_partial() => describe_line(run, evidence),
-        _ => None,
+    let described = if matches!(kind, FindingKind::Spin | FindingKind::ChangedResponse)
+        || kind == FindingKind::Regression && evidence.statistic != Some(Statistic::Change)
+    {
+        Some(status.message.clone())
+    } else if kind == FindingKind::LostRequests {
+        requests::describe(run, evidence)
+    } else if kind == FindingKind::Leak && !evidence.is_partial() {
+        describe_growth(run, evidence)
+    } else if kind == FindingKind::LogMatch && !evidence.is_partial() {
+        describe_line(run, evidence)
+    } else {
+        None
     };
     let described = described.or_else(|| describe_for_test(run, evidence));
     let first_at = evidence.periods.iter().map(|period| period.from).min();
-    let advice = advice::for_check(kind, check, run.reader);
+    let advice = advice::for_check(kind, check, run.is_test());
     let mut finding = Finding {
         id: words::id(kind, &status.name),
         kind,
@@ -90,12 +84,11 @@ fn describe(run: &Run<'_>, check: &CheckResult) -> Found {
         details: circumstances::find_for_check(run, evidence),
         fix: advice.fix,
         skip: run.allow(advice.allow.as_ref()),
+        repeat: None,
         source: Cause::Check { check: status.name.clone() },
     };
-    if kind == FindingKind::LostRequests
-        && let Some(plan) = run.reader.test()
-    {
-        replacement::explain(&mut finding, plan, &run.incidents.dependencies, &evidence.failed_requests);
+    if kind == FindingKind::LostRequests {
+        replacement::explain(run, &mut finding, &evidence.failed_requests);
     }
     let is_of_requests = evidence.metric_name().figure().is_some() && kind != FindingKind::Regression;
     Found { finding, rank, role: if is_of_requests { Role::BadRequests(evidence.periods.clone()) } else { Role::None } }

@@ -1,11 +1,11 @@
 //! Cause of the requests that a test loses while pods are replaced. Their error tells a setting of the workload from a full database.
 
-use crate::{parts, words::count};
+use crate::{Run, parts, words::count};
 use soak_analysis::load::cause;
 use soak_api::{
     checkpoint::FailedRequests,
     findings::{Dependency, Finding},
-    status::test_plan::{Suspect, TestPlan},
+    status::test_plan::{PartKind, Suspect},
 };
 
 /// Ports of the databases whose default limit of connections a few pools can reach. `docs/reference/findings.md` names them.
@@ -16,9 +16,14 @@ const MIN_POOL: u32 = 5;
 const WITH_HOOK: &str = "finish the open requests on SIGTERM, and let the preStop hook last until no new ones arrive";
 
 /// Adds what is known about the cause to a finding about failed requests, and replaces its fix.
-pub(super) fn explain(finding: &mut Finding, plan: &TestPlan, dependencies: &[Dependency], failed: &FailedRequests) {
-    let Some(part) = parts::origin(finding).filter(|part| parts::replaces_pods(part)) else { return };
-    let suspects = plan.suspects.get(part).map_or(&[][..], Vec::as_slice);
+pub(super) fn explain(run: &Run<'_>, finding: &mut Finding, failed: &FailedRequests) {
+    let Some(part) =
+        parts::origin(run, finding).filter(|kind| kind.replaces_pods()).and_then(|kind| run.plan?.part(kind))
+    else {
+        return;
+    };
+    let suspects = run.plan.and_then(|plan| plan.suspects.get(part.kind.name())).map_or(&[][..], Vec::as_slice);
+    let dependencies = &run.incidents.dependencies[..];
     let error = failed.by_cause.iter().max_by_key(|(_, count)| **count).map(|(error, _)| error.as_str());
     let found = match error {
         Some(error) if cause::to_status(error).is_some() => explain_status(suspects, dependencies),
@@ -30,16 +35,17 @@ pub(super) fn explain(finding: &mut Finding, plan: &TestPlan, dependencies: &[De
         _ => explain_status(suspects, dependencies),
     };
     let Some((details, fix)) = found else { return };
+    // Only full pools exceed the limit of a database.
+    if error.is_some_and(|error| cause::to_status(error).is_some()) && find_pool(dependencies).is_some() {
+        finding.repeat = parts::repeat(run, PartKind::SecondBurst);
+    }
     finding.details.splice(..0, details);
     finding.fix = fix;
 }
 
 /// Returns the details and the fix for requests that have reached a pod.
 fn explain_status(suspects: &[Suspect], dependencies: &[Dependency]) -> Option<(Vec<String>, String)> {
-    let is_database =
-        |it: &&Dependency| it.name.rsplit([':', ' ']).next().is_some_and(|port| DATABASE_PORTS.contains(&port));
-    let pool =
-        dependencies.iter().filter(is_database).max_by_key(|it| it.connections).filter(|it| it.connections >= MIN_POOL);
+    let pool = find_pool(dependencies);
     let lacks_probe = suspects.contains(&Suspect::NoReadinessProbe).then_some(Suspect::NoReadinessProbe);
     let mut details = Vec::from_iter(lacks_probe.map(|suspect| suspect.describe().to_owned()));
     let Some(Dependency { name, connections, .. }) = pool else { return Some((details, fix(lacks_probe?).into())) };
@@ -51,6 +57,13 @@ fn explain_status(suspects: &[Suspect], dependencies: &[Dependency]) -> Option<(
         "if {name} refused connections, lower the size of the pool, so that the pools of old and new pods together fit its limit; otherwise, let new pods get ready only when they can serve"
     );
     Some((details, fix))
+}
+
+/// Returns the database to which the pods have had most connections, if those can exceed its limit.
+fn find_pool(dependencies: &[Dependency]) -> Option<&Dependency> {
+    let is_database =
+        |it: &&Dependency| it.name.rsplit([':', ' ']).next().is_some_and(|port| DATABASE_PORTS.contains(&port));
+    dependencies.iter().filter(is_database).max_by_key(|it| it.connections).filter(|it| it.connections >= MIN_POOL)
 }
 
 const fn fix(suspect: Suspect) -> &'static str {
@@ -66,14 +79,32 @@ const fn fix(suspect: Suspect) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use soak_api::{
+        findings::Incidents,
+        records::SummaryRecord,
+        status::test_plan::{PlannedPart, TestPlan},
+    };
 
     /// Returns the details and the fix on one line.
     fn explained(phase: &str, suspects: &[Suspect], error: &str, dependency: &str) -> String {
-        let plan = TestPlan { suspects: [("restart".into(), suspects.into())].into(), ..TestPlan::default() };
-        let dependencies = [Dependency { name: dependency.into(), connections: 25, ..Dependency::default() }];
+        let restart = PlannedPart::new(
+            PartKind::Experiment(soak_api::findings::ExperimentKind::Restart),
+            vec!["restart/restart".into()],
+        );
+        let plan = TestPlan {
+            parts: vec![restart],
+            suspects: [("restart".into(), suspects.into())].into(),
+            ..TestPlan::default()
+        };
+        let dependencies = vec![Dependency { name: dependency.into(), connections: 25, ..Dependency::default() }];
+        let summary = SummaryRecord {
+            test: Some(plan.into()),
+            incidents: Some(Incidents { dependencies, ..Incidents::default() }),
+            ..SummaryRecord::default()
+        };
         let failed = FailedRequests { by_cause: [(error.into(), 9)].into(), ..FailedRequests::default() };
         let mut finding = Finding { during: Some(phase.into()), fix: "general".into(), ..Finding::default() };
-        explain(&mut finding, &plan, &dependencies, &failed);
+        explain(&Run::new(&summary, &[]), &mut finding, &failed);
         [finding.details, vec![finding.fix]].concat().join(" / ")
     }
 

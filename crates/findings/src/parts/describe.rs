@@ -2,22 +2,22 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{
-    COMPARISON, IDLE, LEAKS, Mark, NETWORK, OUTAGE, Part, STEADY, name_of_phase, name_of_step, origin, repeated_faults,
-};
+use super::{Mark, Part, origin, symptoms};
 use crate::{
     Run,
     checks::residues,
+    evidence::{self, NETWORK},
     words::{counted, whole_seconds},
 };
 use soak_api::{
-    Reason, RequestFigure,
-    checkpoint::{CheckResult, Evidence, Outcome, OutputValue, SmallestLeak, StepState},
-    findings::{FaultBehavior, Finding, FindingKind},
+    Reason, RequestFigure, advice,
+    advice::TestOption,
+    checkpoint::{CheckResult, Evidence, Outcome, OutputValue, RunPhase, SmallestLeak, StepState},
+    findings::{ExperimentKind, Finding, FindingKind, Uncertainty},
     format,
     records::{PhaseRecord, StepRecord},
     spec::{criteria::Statistic, step::InjectStep},
-    status::test_plan::{LongerTest, TestPlan},
+    status::test_plan::{LongerTest, PartKind, PlannedPart, TestPlan},
     text,
 };
 
@@ -25,6 +25,7 @@ use soak_api::{
 const MAX_DEPENDENCIES: usize = 60;
 /// Latency in seconds from which a part waits for the verdict, if the limit isn't known yet.
 const SLOW_SECONDS: f64 = 1.0;
+const OUTAGE: PartKind = PartKind::Experiment(ExperimentKind::Outage);
 
 pub(super) struct Table<'a> {
     pub(super) run: &'a Run<'a>,
@@ -32,24 +33,57 @@ pub(super) struct Table<'a> {
     pub(super) findings: &'a [Finding],
 }
 
-fn part(name: &str, mark: Mark, result: impl Into<String>) -> Part {
-    Part { name: name.into(), mark, result: result.into() }
+fn row(kind: PartKind, mark: Mark, result: impl Into<String>) -> Part {
+    Part { name: kind.name().into(), mark, result: result.into() }
 }
 
-fn is_of_network(fault: &str) -> bool {
-    use FaultBehavior::{DeadConnections, Reset, Stall};
-    matches!(fault.parse(), Ok(Stall | Reset | DeadConnections))
-}
-
-fn text_of<'a>(step: &'a StepRecord, output: &str) -> Option<&'a str> {
-    if let OutputValue::Text(text) = step.outputs.get(output)? { Some(text) } else { None }
-}
-
-fn number_of(step: &StepRecord, output: &str) -> Option<f64> {
-    step.outputs.get(output).and_then(OutputValue::as_number)
+const fn is_of_network(kind: PartKind) -> bool {
+    matches!(kind, PartKind::Experiment(kind) if kind.is_of_network())
 }
 
 impl<'a> Table<'a> {
+    pub(super) fn rows(&self) -> Vec<Part> {
+        let mut all: Vec<(PartKind, Part)> =
+            self.plan.parts.iter().filter_map(|part| Some((part.kind, self.row(part)?))).collect();
+        let first_of_network = all.iter().position(|(kind, _)| is_of_network(*kind));
+        let has_no_dependency = self.has_no_dependency(&all);
+        if let Some(index) = first_of_network.filter(|_| has_no_dependency) {
+            let hint = self.run.word(advice!["if it has some, send a request that needs them with ", TestOption::Path]);
+            let result = format!("the service called no dependency; {hint}");
+            all[index] = (PartKind::Between, Part { name: NETWORK.into(), mark: Mark::Skipped, result });
+            all.retain(|(kind, _)| !is_of_network(*kind));
+        }
+        let unreached = self.unreached(&all, has_no_dependency && first_of_network.is_some());
+        all.into_iter().map(|(_, row)| row).chain(unreached).collect()
+    }
+
+    fn row(&self, part: &PlannedPart) -> Option<Part> {
+        use ExperimentKind::{
+            Abort, BadNetwork, Burst, ConnectAndClose, DeadConnections, Kill, Lifecycle, Outage, Reset, Restart, Stall,
+            UnknownPaths,
+        };
+        match part.kind {
+            PartKind::Steady
+            | PartKind::FreshPods
+            | PartKind::OldVersion
+            | PartKind::Rollout
+            | PartKind::NewVersion
+            | PartKind::Rollback
+            | PartKind::OldAgain => self.period(part),
+            PartKind::Experiment(
+                Stall | Reset | DeadConnections | BadNetwork | Burst | Abort | ConnectAndClose | UnknownPaths,
+            ) => self.fault(part),
+            PartKind::Experiment(Restart | Kill) => self.replacement(part.kind),
+            // These have a row only for a problem. The dependencies have their own table.
+            PartKind::Experiment(Outage) | PartKind::SecondBurst => self.problem(part.kind),
+            PartKind::Between => self.problem(part.kind).filter(|_| self.is_final()),
+            PartKind::Idle => self.idle(),
+            PartKind::Comparison => self.comparison(),
+            PartKind::Leaks => self.leaks(),
+            PartKind::Start | PartKind::Experiment(Lifecycle) => None,
+        }
+    }
+
     fn is_final(&self) -> bool {
         self.run.summary.verdict.phase.is_final()
     }
@@ -58,12 +92,19 @@ impl<'a> Table<'a> {
         self.run.sections.iter().flat_map(|section| &section.phases)
     }
 
-    /// Returns the steps of a part that have started.
-    fn steps(&self, name: &str) -> Vec<&'a StepRecord> {
+    /// Returns the steps of a part without those of repairs, whether they have started or not.
+    fn planned_steps(&self, kind: PartKind) -> impl Iterator<Item = &'a StepRecord> + use<'a> {
+        let part = self.plan.part(kind);
         let steps = self.phases().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
-        let own =
-            steps.filter(|(phase, step)| step.started_at.is_some() && name_of_step(&phase.name, &step.name) == name);
-        own.map(|(_, step)| step).collect()
+        let own = steps.filter(move |(phase, step)| {
+            part.is_some_and(|it| it.paths().any(|path| path == (&*phase.name, &*step.name)))
+        });
+        own.map(|(_, step)| step)
+    }
+
+    /// Returns those that have started.
+    fn steps(&self, kind: PartKind) -> Vec<&'a StepRecord> {
+        self.planned_steps(kind).filter(|step| step.started_at.is_some()).collect()
     }
 
     fn check(&self, is_wanted: impl Fn(&Evidence) -> bool) -> Option<&'a CheckResult> {
@@ -72,97 +113,107 @@ impl<'a> Table<'a> {
         wanted.clone().find(|check| check.status.outcome != Outcome::Succeeded).or_else(|| wanted.next())
     }
 
-    fn lost_requests(&self, name: &str) -> u64 {
+    fn lost_requests(&self, kind: PartKind) -> u64 {
         let by_phase = self.run.summary.loads.iter().flat_map(|load| &load.failures_by_phase);
-        let own = by_phase.filter(|(phase, _)| name_of_phase(phase) == name);
+        let own = by_phase.filter(|(phase, _)| self.plan.part_of_phase(phase) == kind);
         own.fold(0, |sum, (_, count)| sum.saturating_add(*count))
     }
 
-    /// Returns whether a part has lost requests that the test doesn't allow. Their finding can be a detail of another one.
-    fn has_lost_too_many(&self, name: &str) -> bool {
+    /// Returns how many requests a part has lost that the test doesn't allow. Their finding can be a detail of another one.
+    fn lost_too_many(&self, kind: PartKind) -> u64 {
         let checks = self.run.summary.checks.iter().filter(|check| check.status.outcome == Outcome::Failed);
-        let mut phases = checks.flat_map(|check| check.evidence.failed_requests.by_phase.keys());
-        self.findings.iter().any(|it| !it.kind.is_gap()) && phases.any(|phase| name_of_phase(phase) == name)
+        let by_phase = checks.flat_map(|check| &check.evidence.failed_requests.by_phase);
+        let own = by_phase.filter(|(phase, _)| self.plan.part_of_phase(phase) == kind);
+        let has_error = self.findings.iter().any(|it| !it.kind.is_gap());
+        if has_error { own.fold(0, |sum, (_, count)| sum.saturating_add(*count)) } else { 0 }
     }
 
-    /// Returns the row of a part from which a finding comes, or a gap that prevents a success.
-    pub(super) fn failure(&self, name: &str) -> Option<Part> {
-        let is_first = name == STEADY || name == "new version";
-        let is_own = |it: &&Finding| {
-            let has_part = self.is_final() && is_first && !it.kind.is_gap() && !self.steps(name).is_empty();
-            origin(it).map_or(has_part, |origin| origin == name)
-        };
-        let own: Vec<&Finding> = self.findings.iter().filter(is_own).collect();
-        let mut symptoms: Vec<String> = own.iter().filter_map(|finding| self.describe_symptom(finding)).collect();
-        let lost = self.lost_requests(name);
-        if lost > 0 && self.has_lost_too_many(name) {
-            // The count grows until the part has ended.
-            self.time_of(name)?;
+    /// Returns the findings and gaps of a part. An error without a time belongs to the time between the others.
+    fn own_findings(&self, kind: PartKind) -> impl Iterator<Item = &'a Finding> {
+        let place = |it: &Finding| origin(self.run, it).or((!it.kind.is_gap()).then_some(PartKind::Between));
+        self.findings.iter().filter(move |it| place(it) == Some(kind))
+    }
+
+    /// Returns the row of a part from which a finding comes, or which proves nothing.
+    fn problem(&self, kind: PartKind) -> Option<Part> {
+        let lost = self.lost_too_many(kind);
+        let errors = self.own_findings(kind).filter(|it| it.kind != FindingKind::LostRequests || lost == 0);
+        let mut symptoms: Vec<String> = errors.filter_map(|finding| self.describe_symptom(finding)).collect();
+        if lost > 0 {
             symptoms.push(format!("lost {}", counted(lost, "request")));
         }
         symptoms.dedup();
         if !symptoms.is_empty() {
-            return Some(part(name, Mark::Failed, symptoms.join(", ")));
+            // The count grows until the part has ended.
+            let has_ended = lost == 0 || self.is_final() || self.time_of(kind).is_some();
+            return has_ended.then(|| row(kind, Mark::Failed, symptoms.join(", ")));
         }
-        own.iter().find(|gap| gap.kind.prevents_success() || gap.kind == FindingKind::Unproven).map(|gap| {
-            let result = match gap.kind {
-                FindingKind::BusyNode => "the node was overloaded",
-                FindingKind::Unproven => "may leave something behind",
-                _ => "failed for a reason outside of the pods",
-            };
-            part(name, Mark::Unclear, result)
-        })
+        self.find_obstacle(kind).map(|obstacle| row(kind, Mark::Unclear, obstacle))
+    }
+
+    /// Returns why a part proves nothing.
+    fn find_obstacle(&self, kind: PartKind) -> Option<String> {
+        if let Some(uncertainty) = self.find_uncertainty(kind) {
+            return Some(evidence::describe(uncertainty));
+        }
+        let has_phase = |it: &&Evidence| it.excused_phases.iter().any(|phase| self.plan.part_of_phase(phase) == kind);
+        if let Some(excused) =
+            self.run.summary.checks.iter().map(|it| &it.evidence).find(has_phase).filter(|_| self.is_final())
+        {
+            let cause = excused.disturbance.as_deref().unwrap_or("the node was overloaded");
+            return Some(format!("requests failed or were slow, but {cause}"));
+        }
+        // The gap of an uncertainty can disappear with a later round.
+        let is_certain = |gap: &&Finding| self.is_final() || gap.kind == FindingKind::BusyNode;
+        let is_obstacle = |gap: &&Finding| {
+            gap.kind.prevents_success() || gap.kind == FindingKind::Unproven && kind != PartKind::Leaks
+        };
+        let gap = self.own_findings(kind).filter(is_certain).find(is_obstacle)?;
+        Some(
+            if gap.kind == FindingKind::BusyNode {
+                "the node was overloaded"
+            } else {
+                "failed, but the cause can be outside of the pods"
+            }
+            .into(),
+        )
+    }
+
+    fn find_uncertainty(&self, kind: PartKind) -> Option<&Uncertainty> {
+        if self.is_final() {
+            let mut own = self
+                .run
+                .incidents
+                .faults
+                .iter()
+                .filter(|it| self.plan.part_of_step(&it.fault.phase, &it.fault.step) == kind);
+            return own.find_map(|it| it.uncertainty.as_ref());
+        }
+        self.planned_steps(kind)
+            .find_map(|step| step.experiment().uncertainty.as_ref())
+            .filter(|_| self.plan.rounds <= Some(1))
     }
 
     /// Returns a few words for the first warning of a part.
-    fn warning(&self, name: &str) -> Option<String> {
-        self.describe_symptom(self.run.summary.warnings.iter().find(|warning| origin(warning) == Some(name))?)
+    fn warning(&self, kind: PartKind) -> Option<String> {
+        self.describe_symptom(self.run.summary.warnings.iter().find(|warning| origin(self.run, warning) == Some(kind))?)
     }
 
-    /// Returns a few words for a finding. Its own lines have the figures.
     fn describe_symptom(&self, finding: &Finding) -> Option<String> {
-        let words = match finding.kind {
-            kind if kind.is_gap() => return None,
-            FindingKind::LostRequests if origin(finding).is_some_and(|name| self.has_lost_too_many(name)) => {
-                return None;
+        let mut all = self.run.summary.checks.iter().flat_map(residues);
+        match all.find(|residue| finding.kind == FindingKind::Residue && finding.during.as_ref() == Some(&residue.step))
+        {
+            Some(residue) => {
+                Some(format!("{} leaves {} behind", self.run.fault(&residue.step).step, residue.resource.noun()))
             }
-            FindingKind::LostRequests => "lost requests",
-            FindingKind::Residue => {
-                let mut all = self.run.summary.checks.iter().flat_map(residues);
-                let own = all.find(|residue| finding.during.as_ref() == Some(&residue.step));
-                return Some(format!(
-                    "leaves {} behind",
-                    own.map_or_else(|| "something".into(), |it| it.resource.noun())
-                ));
-            }
-            FindingKind::NoRecovery => "didn't recover",
-            FindingKind::Leak | FindingKind::SlowLeak => "a resource keeps growing",
-            FindingKind::Spin => "stays busy without requests",
-            FindingKind::Crash => "a pod crashed",
-            FindingKind::OutOfMemory => "a pod ran out of memory",
-            FindingKind::KilledByProbe => "a probe killed a pod",
-            FindingKind::RemovedByProbe => "a probe removed healthy pods",
-            FindingKind::GrowingQueue => "the memory keeps growing",
-            FindingKind::HungRequests => "requests hang",
-            FindingKind::SlowStart => "the start is slow",
-            FindingKind::IgnoredSigterm => "a pod didn't stop in time",
-            FindingKind::ShortKeepAlive => "closes idle connections early",
-            FindingKind::OversizedHeap => "the heap limit is too high",
-            FindingKind::BlockedDrain => "the disruption budget blocks each drain",
-            FindingKind::GrowingFiles => "files pile up",
-            FindingKind::LogMatch => "a pod logged an error",
-            FindingKind::ChangedResponse => "the new version responds differently",
-            FindingKind::Regression => "slower or more expensive than before",
-            FindingKind::CheckFailed => "exceeded a limit",
-            _ => "didn't finish",
-        };
-        Some(words.into())
+            None => symptoms::describe(finding.kind).map(str::to_owned),
+        }
     }
 
     /// Returns the start and the end of a part, or `None` until it has ended.
-    fn time_of(&self, name: &str) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
-        let steps = self.steps(name);
-        let is_open = |phase: &PhaseRecord| phase.finished_at.is_none() && name_of_phase(&phase.name) == name;
+    fn time_of(&self, kind: PartKind) -> Option<(DateTime<Utc>, DateTime<Utc>)> {
+        let steps = self.steps(kind);
+        let is_open = |phase: &PhaseRecord| phase.finished_at.is_none() && self.plan.part_of_phase(&phase.name) == kind;
         if !self.is_final() && self.phases().any(is_open) {
             return None;
         }
@@ -182,112 +233,121 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the row of a part in which no request may fail. `describe` gets what happened to the requests, and the duration.
-    fn calm_part(&self, name: &str, describe: impl Fn(&str, &str) -> String) -> Option<Part> {
-        if let Some(failure) = self.failure(name) {
-            return Some(failure);
+    fn calm_part(&self, kind: PartKind, describe: impl Fn(&str, &str) -> String) -> Option<Part> {
+        if let Some(problem) = self.problem(kind) {
+            return Some(problem);
         }
-        let ((from, until), lost) = (self.time_of(name)?, self.lost_requests(name));
-        let has_unplaced_finding = self.findings.iter().any(|it| !it.kind.is_gap() && origin(it).is_none());
-        if !self.is_final() && (lost > 0 || has_unplaced_finding || self.may_be_slow(from, until)) {
+        let ((from, until), lost) = (self.time_of(kind)?, self.lost_requests(kind));
+        if !self.is_final() && (lost > 0 || self.may_be_slow(from, until)) {
             return None;
         }
         let time = whole_seconds((until - from).as_seconds_f64());
-        if self.steps(name).iter().any(|step| step.state != StepState::Succeeded) {
-            return self.is_final().then(|| part(name, Mark::Skipped, format!("stopped after {time}")));
+        let is_inconclusive = self.run.summary.verdict.phase == RunPhase::Inconclusive;
+        if self.steps(kind).iter().any(|step| step.state != StepState::Succeeded) {
+            let mark = if is_inconclusive { Mark::Unclear } else { Mark::Skipped };
+            return self.is_final().then(|| row(kind, mark, format!("stopped after {time}")));
         }
-        if lost > 0 && self.findings.iter().any(|gap| gap.kind == FindingKind::BusyNode) {
-            return Some(part(name, Mark::Unclear, format!("lost {} on an overloaded node", counted(lost, "request"))));
+        let lacks_judgment =
+            self.findings.iter().any(|gap| gap.kind == FindingKind::BusyNode) || self.run.has_ended_early();
+        if lost > 0 && lacks_judgment {
+            return Some(row(
+                kind,
+                Mark::Unclear,
+                format!("lost {}, and the cause is unknown", counted(lost, "request")),
+            ));
+        }
+        if self.run.has_sent_nothing() && self.is_final() && is_inconclusive {
+            return Some(row(kind, Mark::Unclear, "no request was sent"));
         }
         let requests = match lost {
             _ if self.run.summary.loads.is_empty() => "no pod crashed".into(),
             0 => "no request failed".into(),
             _ => format!("lost {}, which the test allows,", counted(lost, "request")),
         };
-        Some(part(name, Mark::Ok, describe(&requests, &time)))
+        Some(row(kind, Mark::Ok, describe(&requests, &time)))
     }
 
-    pub(super) fn period(&self, name: &str, phases: &[&str]) -> Option<Part> {
-        let has_reached_last = self.phases().any(|phase| Some(&phase.name.as_str()) == phases.last());
-        let row = self.calm_part(name, |requests, time| format!("{requests} in {time}"))?;
+    fn period(&self, part: &PlannedPart) -> Option<Part> {
+        let (last_phase, _) = part.paths().next_back()?;
+        let has_reached_last = self.phases().any(|phase| phase.name == last_phase);
+        let row = self.calm_part(part.kind, |requests, time| format!("{requests} in {time}"))?;
         (has_reached_last || self.is_final() || row.mark != Mark::Ok).then_some(row)
     }
 
-    /// Returns the row of the restart or of the deleted pods.
-    pub(super) fn replacement(&self, name: &str) -> Option<Part> {
-        let steps = self.steps(name);
-        let recovery = steps.iter().find_map(|step| number_of(step, InjectStep::TIME_TO_RECOVER));
-        let rollout = steps.iter().find(|step| step.name == "restarted").and_then(|step| step.seconds);
+    /// Returns the row of the restart or of the deleted pods. Only the end of the test shows how the old pods have stopped.
+    fn replacement(&self, kind: PartKind) -> Option<Part> {
+        let steps = self.steps(kind);
+        let recovery = steps
+            .iter()
+            .find_map(|step| step.outputs.get(InjectStep::TIME_TO_RECOVER).and_then(OutputValue::as_number));
+        let rollout = steps.iter().find(|step| step.kind.as_deref() == Some("wait")).and_then(|step| step.seconds);
         let time = whole_seconds(recovery.or(rollout).unwrap_or(0.0));
-        let row = self.calm_part(name, |requests, _| {
+        let mut own = self.calm_part(kind, |requests, _| {
             format!("new pods were ready in {time}, and {}", requests.trim_end_matches(','))
         })?;
-        match self.warning(name) {
-            Some(symptom) if row.mark == Mark::Ok => Some(part(name, Mark::Warning, symptom)),
-            _ => Some(row),
+        if let Some(symptom) = self.warning(kind).filter(|_| own.mark == Mark::Ok) {
+            own = row(kind, Mark::Warning, symptom);
         }
+        if steps.iter().any(|step| step.experiment().kind == Some(ExperimentKind::Restart) && step.fault().is_some()) {
+            own.result
+                .push_str("; a tool removed the annotation of the restart, so the test evicted the pods one at a time");
+        }
+        self.is_final().then_some(own)
     }
 
-    /// Returns the rows of the faults of clients and of the network.
-    pub(super) fn faults(&self) -> Vec<Part> {
-        let (network, clients): (Vec<&str>, Vec<&str>) =
-            repeated_faults(self.plan).partition(|name| is_of_network(name));
-        let mut all: Vec<Part> = clients.iter().filter_map(|name| self.fault(name)).collect();
-        let found_nothing = |name: &&str| {
-            self.steps(name).iter().all(|it| text_of(it, InjectStep::PEERS).is_none() && it.state != StepState::Failed)
-        };
-        let rows: Vec<Part> = network.iter().filter_map(|name| self.fault(name)).collect();
-        // After a fault that finds no dependency, the others are skipped.
-        let has_ended =
-            self.is_final() || self.phases().any(|it| it.name == "network-faults" && it.finished_at.is_some());
-        if !network.iter().all(found_nothing) || rows.iter().any(|row| row.mark != Mark::Skipped) {
-            all.extend(rows);
-        } else if !rows.is_empty() && has_ended {
-            let hint = self.run.reader.translate("if it has some, send a request that needs them with --path");
-            all.push(part(NETWORK, Mark::Skipped, format!("the service called no dependency; {hint}")));
-        }
-        all
+    /// Returns whether the faults of the network have only found that there is nothing to act on. The first one skips the others.
+    fn has_no_dependency(&self, rows: &[(PartKind, Part)]) -> bool {
+        let kinds = self.plan.parts.iter().map(|part| part.kind).filter(|kind| is_of_network(*kind));
+        let mut steps = kinds.flat_map(|kind| self.steps(kind));
+        steps.all(|step| step.experiment().effect.peers.is_none() && step.state != StepState::Failed)
+            && rows.iter().all(|(kind, row)| !is_of_network(*kind) || row.mark == Mark::Skipped)
     }
 
-    fn fault(&self, name: &str) -> Option<Part> {
-        if let Some(failure) = self.failure(name) {
-            return Some(failure);
+    fn fault(&self, PlannedPart { kind, .. }: &PlannedPart) -> Option<Part> {
+        let kind = *kind;
+        if let Some(problem) = self.problem(kind) {
+            return Some(problem);
         }
-        let steps: Vec<&StepRecord> = self.steps(name).into_iter().filter(|step| step.name == name).collect();
+        let mut steps = self.steps(kind);
+        steps.retain(|step| step.experiment().uncertainty.is_none());
         let last = steps.last()?;
         let is_last_round = self.run.sections.last().map(|section| section.cycle) >= self.plan.rounds;
-        // A fault occurs again at once if it seems to leave something, and only the end of the test decides about that.
-        let was_repeated = number_of(last, InjectStep::INJECTIONS) > Some(1.0);
-        let is_open = last.state != StepState::Succeeded || was_repeated || !is_last_round;
-        if is_open && !self.is_final() {
+        if (last.state != StepState::Succeeded || !is_last_round) && !self.is_final() {
             return None;
         }
-        let known = self.run.incidents.faults.iter().find(|result| result.fault.step == name);
-        let with_effect = steps.iter().filter(|step| text_of(step, InjectStep::SHORTFALL).is_none());
-        let recoveries = with_effect.filter_map(|step| number_of(step, InjectStep::LOAD_RECOVERY));
+        let known =
+            self.run.incidents.faults.iter().find(|it| self.plan.part_of_step(&it.fault.phase, &it.fault.step) == kind);
+        let results = steps.iter().map(|step| step.experiment());
+        let recoveries =
+            results.clone().filter(|it| it.effect.shortfall.is_none()).filter_map(|it| it.recovery.seconds);
         let slowest = recoveries.chain(known.and_then(|it| it.slowest_recovery_seconds)).reduce(f64::max);
-        let peers = steps.iter().find_map(|step| text_of(step, InjectStep::PEERS));
+        let peers = results.clone().find_map(|it| it.effect.peers.as_ref());
         let start = peers.map_or_default(|peers| format!("{}, ", text::cut(peers, MAX_DEPENDENCIES)));
+        let was_void = last.fault().is_some_and(|fault| fault.had_no_effect);
         Some(match (last.state, slowest) {
             (StepState::Failed, _) if self.findings.iter().any(|it| !it.kind.is_gap()) => {
-                part(name, Mark::Failed, "didn't recover")
+                row(kind, Mark::Failed, "didn't recover")
             }
-            (StepState::Failed, _) => part(name, Mark::Unclear, "didn't recover"),
-            (StepState::Succeeded, None) if peers.is_none() && name == "dead-connections" => {
-                part(name, Mark::Skipped, "the service keeps no connection open")
+            (StepState::Failed, _) => row(kind, Mark::Unclear, "didn't recover"),
+            (StepState::Succeeded, None) if was_void => row(kind, Mark::Unclear, format!("{start}had no effect")),
+            (StepState::Succeeded, None)
+                if peers.is_none() && kind == PartKind::Experiment(ExperimentKind::DeadConnections) =>
+            {
+                row(kind, Mark::Skipped, "the service keeps no connection open")
             }
-            (StepState::Succeeded, None) => part(name, Mark::Skipped, format!("{start}had no effect")),
-            (_, Some(_)) if let Some(symptom) = self.warning(name) => part(name, Mark::Warning, start + &symptom),
-            (_, Some(seconds)) => part(name, Mark::Ok, format!("{start}recovered in {}", whole_seconds(seconds))),
+            (StepState::Succeeded, None) => row(kind, Mark::Skipped, format!("{start}had no effect")),
+            (_, Some(_)) if let Some(symptom) = self.warning(kind) => row(kind, Mark::Warning, start + &symptom),
+            (_, Some(seconds)) => row(kind, Mark::Ok, format!("{start}recovered in {}", whole_seconds(seconds))),
             (_, None) => return None,
         })
     }
 
-    pub(super) fn idle(&self) -> Option<Part> {
-        self.failure(IDLE).or_else(|| {
+    fn idle(&self) -> Option<Part> {
+        self.problem(PartKind::Idle).or_else(|| {
             let check = self.check(|it| it.is_idle_cpu).filter(|_| self.run.is_judged())?;
             let cores = format::value((check.evidence.value? * 1e3).round() / 1e3, "%");
             let result = format!("uses {cores} of a CPU core without requests");
-            (check.status.outcome == Outcome::Succeeded).then(|| part(IDLE, Mark::Ok, result))
+            (check.status.outcome == Outcome::Succeeded).then(|| row(PartKind::Idle, Mark::Ok, result))
         })
     }
 
@@ -296,60 +356,67 @@ impl<'a> Table<'a> {
         self.run.is_judged() && !self.run.has_ended_early() && !self.run.has_sent_nothing()
     }
 
-    pub(super) fn comparison(&self) -> Option<Part> {
-        self.failure(COMPARISON).or_else(|| {
+    fn comparison(&self) -> Option<Part> {
+        let kind = PartKind::Comparison;
+        self.problem(kind).or_else(|| {
             let check = self.check(|it| it.release.is_some()).filter(|_| self.has_all_results())?;
             let is_open = |it: &Evidence| !it.compared_phases.is_empty() || it.release.is_some();
             let mut all = self.run.summary.checks.iter().filter(|check| is_open(&check.evidence));
             if all.any(|check| check.status.outcome != Outcome::Succeeded) {
-                return Some(part(COMPARISON, Mark::Unclear, "couldn't be decided"));
+                return Some(row(kind, Mark::Unclear, "couldn't be decided"));
             }
             let remarks = check.evidence.release.iter().flat_map(|release| &release.remarks);
             let clauses: Vec<&str> = [&check.status.message].into_iter().chain(remarks).map(String::as_str).collect();
-            Some(part(COMPARISON, Mark::Ok, self.run.reader.translate(&clauses.join("; "))))
+            Some(row(kind, Mark::Ok, clauses.join("; ")))
         })
     }
 
-    pub(super) fn leaks(&self) -> Option<Part> {
-        self.failure(LEAKS).or_else(|| {
-            let is_growth = |it: &Evidence| it.leak.is_some() || it.statistic == Some(Statistic::GrowthPerHour);
-            let CheckResult { status, evidence } = self.check(is_growth).filter(|_| self.has_all_results())?;
-            let smallest = evidence.leak.as_ref().and_then(|leak| leak.smallest_leak.as_ref());
-            Some(match (status.outcome, smallest, evidence.max) {
-                (Outcome::Inconclusive, ..) => part(LEAKS, Mark::Unclear, "couldn't be decided"),
-                (Outcome::Failed, ..) => part(LEAKS, Mark::Skipped, "what the faults leave hides a slower growth"),
-                _ if let Some(symptom) = self.warning(LEAKS) => part(LEAKS, Mark::Warning, symptom),
-                (_, Some(smallest), _) => part(LEAKS, Mark::Ok, self.describe_smallest_leak(smallest)),
-                (_, None, Some(max)) => part(LEAKS, Mark::Ok, format!("none above {} per hour", format::bytes(max))),
-                (_, None, None) => part(LEAKS, Mark::Ok, "none"),
-            })
+    /// Returns the row of the leaks and the residues. Each fault can add one until the end.
+    fn leaks(&self) -> Option<Part> {
+        let kind = PartKind::Leaks;
+        if let Some(problem) = self.problem(kind) {
+            return self.is_final().then_some(problem);
+        }
+        let is_growth = |it: &Evidence| it.leak.is_some() || it.statistic == Some(Statistic::GrowthPerHour);
+        let CheckResult { status, evidence } = self.check(is_growth).filter(|_| self.has_all_results())?;
+        let smallest = evidence.leak.as_ref().and_then(|leak| leak.smallest_leak.as_ref());
+        let has_unproven_residue = self.own_findings(kind).any(|gap| gap.kind == FindingKind::Unproven);
+        Some(match (status.outcome, smallest, evidence.max) {
+            (Outcome::Inconclusive | Outcome::Failed, ..) => row(kind, Mark::Unclear, "couldn't be decided"),
+            _ if let Some(symptom) = self.warning(kind) => row(kind, Mark::Warning, symptom),
+            _ if has_unproven_residue => row(kind, Mark::Warning, "a fault may leave something behind"),
+            (_, Some(smallest), _) => row(kind, Mark::Ok, self.describe_smallest_leak(smallest)),
+            (_, None, Some(max)) => row(kind, Mark::Ok, format!("no leak faster than {} per hour", format::bytes(max))),
+            (_, None, None) => row(kind, Mark::Ok, "none"),
         })
     }
 
-    fn describe_smallest_leak(&self, SmallestLeak { resource, per_hour }: &SmallestLeak) -> String {
-        let own = format!("none above {} per hour", resource.describe_amount(*per_hour));
+    fn describe_smallest_leak(&self, SmallestLeak { per_hour, .. }: &SmallestLeak) -> String {
+        let own = format!("no leak faster than {} per hour", format::bytes(*per_hour));
         let Some(LongerTest { duration, factor }) = self.plan.longer else { return own };
-        let longer =
-            format!("--duration {duration} would lower that to about {}", format::bytes(per_hour / factor.max(1.0)));
-        format!("{own}; {}", self.run.reader.translate(&longer))
+        let smaller = format::bytes(per_hour / factor.max(1.0));
+        self.run.word(advice![own, "; ", TestOption::Duration.set(duration), " finds leaks down to ", smaller])
     }
 
     /// Returns one row for the faults that a finished test hasn't reached.
-    pub(super) fn unreached(&self, rows: &[Part]) -> Option<Part> {
-        let has_row = |name: &str| rows.iter().any(|row| row.name == name);
-        let is_shown = |name: &str| match name {
-            // The dependencies have their own table.
-            OUTAGE => has_row(NETWORK) || !self.steps(OUTAGE).is_empty(),
-            _ => has_row(name) || has_row(NETWORK) && is_of_network(name),
+    fn unreached(&self, rows: &[(PartKind, Part)], has_no_dependency: bool) -> Option<Part> {
+        let is_missing = |kind: &PartKind| {
+            let is_fault = matches!(kind, PartKind::Experiment(kind) if *kind != ExperimentKind::Lifecycle);
+            let has_table = *kind == OUTAGE && !self.steps(OUTAGE).is_empty();
+            is_fault
+                && !has_table
+                && !(has_no_dependency && is_of_network(*kind))
+                && rows.iter().all(|(own, _)| own != kind)
         };
-        let names: Vec<&str> = self.plan.faults.iter().map(String::as_str).filter(|name| !is_shown(name)).collect();
-        let is_broken_by_reset = self.steps("reset").iter().any(|step| step.reason == Reason::NotRecovered);
-        let result = if names == [OUTAGE] && is_broken_by_reset {
+        let missing: Vec<PartKind> = self.plan.parts.iter().map(|part| part.kind).filter(is_missing).collect();
+        let reset = self.steps(PartKind::Experiment(ExperimentKind::Reset));
+        let names = missing.iter().map(|kind| kind.name()).collect::<Vec<_>>().join(", ");
+        let result = if missing == [OUTAGE] && reset.iter().any(|step| step.reason == Reason::NotRecovered) {
             "outage, because the service didn't recover from the reset".to_owned()
         } else {
-            format!("the test ended before: {}", names.join(", "))
+            format!("the test ended before: {names}")
         };
-        (self.is_final() && !names.is_empty())
-            .then(|| part(&counted(names.len() as u64, "fault"), Mark::Skipped, result))
+        let name = counted(missing.len() as u64, "fault");
+        (self.is_final() && !missing.is_empty()).then_some(Part { name, mark: Mark::Skipped, result })
     }
 }

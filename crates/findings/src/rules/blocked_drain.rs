@@ -4,7 +4,7 @@ use super::Claim;
 use crate::Run;
 
 pub(super) fn check(run: &Run<'_>) -> Option<Claim> {
-    let reason = run.reader.test()?.blocked_drain.as_ref()?;
+    let reason = run.plan?.blocked_drain.as_ref()?;
     Some(Claim {
         subject: "budget".into(),
         message: format!("a drain of a node with one of the pods never ends, because {reason}"),

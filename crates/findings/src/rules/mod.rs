@@ -103,6 +103,7 @@ pub(crate) fn find(run: &Run<'_>, level: Level) -> Vec<Finding> {
                 during: result.map(|result| result.fault.path()),
                 first_at: result.and_then(|result| result.outage.as_ref()).map(|outage| outage.from),
                 details: Vec::new(),
+                repeat: None,
                 fix,
                 source: result.map_or(Cause::Other, |it| Cause::Step {
                     phase: it.fault.phase.clone(),

@@ -4,7 +4,7 @@ use super::{Claim, Explanation, growing_queue::has_error_about_memory};
 use crate::Run;
 use soak_api::{
     checkpoint::Runtime,
-    findings::{FaultBehavior, Incident, IncidentKind, Lifecycle, OversizedHeap, RestartCause},
+    findings::{ExperimentKind, Incident, IncidentKind, Lifecycle, OversizedHeap, RestartCause},
     format,
 };
 
@@ -29,7 +29,7 @@ pub(super) fn check(run: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
 pub(super) fn explain(run: &Run<'_>, lifecycle: &Lifecycle, incident: &Incident) -> Option<Explanation> {
     // A queue that grows during an outage would also fill a smaller heap.
     let is_of_outage =
-        incident.fault.as_deref().is_some_and(|it| run.fault(it).behavior == Some(FaultBehavior::Outage));
+        incident.fault.as_deref().is_some_and(|it| run.fault(it).behavior == Some(ExperimentKind::Outage));
     if incident.kind != IncidentKind::Restart(RestartCause::MemoryLimit) || is_of_outage {
         return None;
     }

@@ -21,6 +21,6 @@ pub(super) fn check(run: &Run<'_>) -> Option<Claim> {
             "the heap grew steadily by {} per hour in {site} until the first network fault, which was too short to tell a leak from a cache",
             format::bytes(*per_hour)
         ),
-        fix: format!("{}; or look at what keeps the objects of {site}", advice::for_open_leak(step, None, run.reader)),
+        fix: format!("{}; or look at what keeps the objects of {site}", advice::for_open_leak(step, None, run.plan)),
     })
 }

@@ -2,7 +2,7 @@
 
 use super::{Claim, Explanation};
 use crate::{Run, words::whole_seconds};
-use soak_api::findings::{Incident, IncidentKind, Lifecycle, RestartCause, Start};
+use soak_api::findings::{ExperimentGroup, Incident, IncidentKind, Lifecycle, RestartCause, Start};
 
 const MIN_SECONDS: f64 = 5.0;
 const MAX_SHARE: f64 = 0.25;
@@ -28,7 +28,10 @@ pub(super) fn check(run: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
 
 pub(super) fn explain(run: &Run<'_>, lifecycle: &Lifecycle, incident: &Incident) -> Option<Explanation> {
     let Start { failed_seconds, allowed_seconds } = lifecycle.start?;
-    let has_other_cause = incident.fault.as_deref().is_some_and(|path| run.fault(path).behavior.is_some());
+    let has_other_cause = incident
+        .fault
+        .as_deref()
+        .is_some_and(|path| run.fault(path).behavior.is_some_and(|kind| kind.group() != ExperimentGroup::Pods));
     let is_kill = incident.kind == IncidentKind::Restart(RestartCause::LivenessProbe) && !has_other_cause;
     (is_kill && failed_seconds + TOLERANCE_SECONDS >= allowed_seconds).then(|| Explanation {
         detail: format!(

@@ -8,7 +8,7 @@ use crate::{
 };
 use soak_api::{
     checkpoint::RunPhase,
-    findings::{FaultBehavior, Finding, RulePolicy},
+    findings::{ExperimentKind, Finding, RulePolicy},
     records::SummaryRecord,
 };
 
@@ -27,7 +27,7 @@ fn outage(is_used: bool, mut measurements: Value) -> Value {
 fn run(steps: &[Value], restarts: &[(i64, &str)]) -> SummaryRecord {
     let mut summary = summary(RunPhase::Succeeded, &cycle(steps, restarts), json!([]));
     for result in summary.incidents.iter_mut().flat_map(|it| &mut it.faults).filter(|it| it.outage.is_some()) {
-        result.fault.behavior = Some(FaultBehavior::Outage);
+        result.fault.behavior = Some(ExperimentKind::Outage);
     }
     summary
 }

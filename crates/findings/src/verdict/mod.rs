@@ -5,13 +5,17 @@
 mod headline;
 mod status;
 
-use crate::words::{counted, whole_seconds};
+use crate::{
+    evidence,
+    words::{counted, whole_seconds},
+};
 use soak_api::{
     Reason,
     checkpoint::{CheckResult, CycleCounts, Outcome, RunPhase},
-    findings::{Finding, FindingKind},
+    findings::{Finding, FindingKind, Incidents},
     format,
     records::{SuccessRate, SummaryRecord, Verdict},
+    status::test_plan::TestPlan,
 };
 
 pub use headline::headline;
@@ -32,7 +36,7 @@ pub fn name(verdict: &Verdict, cycles: u32) -> &'static str {
 /// Returns the counts with which a test closes, such as `2 errors in 8 min 12 s`. They repeat no finding.
 pub fn tally(summary: &SummaryRecord, all: &[Finding]) -> String {
     let count = |is_counted: fn(FindingKind) -> bool| all.iter().filter(|it| is_counted(it.kind)).count() as u64;
-    let (errors, gaps) = (count(|kind| !kind.is_gap()), count(|kind| kind == FindingKind::NotTested));
+    let (errors, gaps) = (count(|kind| !kind.is_gap()), count(FindingKind::is_gap));
     let span = summary.started_at.zip(summary.finished_at).map(|(from, until)| (until - from).as_seconds_f64());
     let time = whole_seconds(span.unwrap_or(0.0));
     let until_then = if errors == 0 { String::new() } else { format!(", with {}", counted(errors, "error")) };
@@ -48,7 +52,19 @@ pub fn tally(summary: &SummaryRecord, all: &[Finding]) -> String {
         RunPhase::Inconclusive => return format!("the test couldn't decide in {time}{until_then}"),
         _ => return format!("the test has not finished{until_then}"),
     };
-    if gaps == 0 { result } else { format!("{result}, but {} not tested", counted(gaps, "part")) }
+    let result = if gaps == 0 { result } else { format!("{result}, but {} not tested", counted(gaps, "part")) };
+    match summary.test.as_deref().and_then(|plan| describe_inapplicable(plan, summary.incidents.as_ref())) {
+        Some(clause) => format!("{result}; {clause}"),
+        None => result,
+    }
+}
+
+/// Names the parts that the workload itself rules out.
+fn describe_inapplicable(plan: &TestPlan, incidents: Option<&Incidents>) -> Option<String> {
+    let names = evidence::inapplicable(plan, incidents?);
+    let (last, others) = names.split_last()?;
+    let start = if others.is_empty() { String::new() } else { format!("{} and ", others.join(", ")) };
+    Some(format!("{start}{last} didn't apply"))
 }
 
 /// Describes the checks, the success rate and its confidence interval.

@@ -51,7 +51,12 @@ impl StatusMessage<'_> {
         let (gaps, findings): (Vec<&Finding>, Vec<&Finding>) = others.partition(|it| it.kind.is_gap());
         let more = (!findings.is_empty()).then(|| format!("it has {}", counted(findings.len() as u64, "more finding")));
         let untested = (!gaps.is_empty()).then(|| format!("{} not tested", counted(gaps.len() as u64, "part")));
-        [start.to_owned()].into_iter().chain(more).chain(untested).collect::<Vec<_>>().join("; ")
+        let inapplicable = self
+            .status
+            .test_plan
+            .as_deref()
+            .and_then(|plan| super::describe_inapplicable(plan, self.status.incidents.as_deref()));
+        [start.to_owned()].into_iter().chain(more).chain(untested).chain(inapplicable).collect::<Vec<_>>().join("; ")
     }
 
     fn check_of(&self, finding: &Finding) -> Option<&CheckResult> {

@@ -16,7 +16,12 @@ use crate::{
     options::OptionsExt,
     requests::{Expectation, HttpRequest, Requests, UNSAFE_IN_URL, Varying},
 };
-use soak_api::{spec::test::Method, text};
+use soak_api::{
+    advice,
+    advice::{Advice, TestOption},
+    spec::test::Method,
+    text,
+};
 use soak_load_config::escape;
 
 /// Characters that a path of the description must not keep, because they would end it, or start a variable or an expression.
@@ -158,6 +163,8 @@ pub(super) struct Found {
     pub(super) path: String,
     pub(super) tags: Vec<String>,
     pub(super) is_deprecated: bool,
+    /// Whether it has no fields, because it only stands for one that a reduced document leaves out.
+    pub(super) is_stub: bool,
     parameters: Vec<String>,
 }
 
@@ -175,7 +182,7 @@ impl Found {
 }
 
 /// Returns each operation with its request, or with the reason why it has none.
-pub(super) fn read_all(document: &Document, options: &TestOptions) -> Vec<(Found, Result<Draft, String>)> {
+pub(super) fn read_all(document: &Document, options: &TestOptions) -> Vec<(Found, Result<Draft, Advice>)> {
     let mut all = Vec::new();
     let paths = document.root["paths"].as_object().into_iter().flatten();
     for (path, item) in paths.filter(|(path, _)| !path.starts_with("x-")) {
@@ -190,7 +197,7 @@ pub(super) fn read_all(document: &Document, options: &TestOptions) -> Vec<(Found
         let item = match document.resolve(item) {
             Ok(item) => item,
             Err(reason) => {
-                all.push((only_named(""), Err(reason)));
+                all.push((only_named(""), Err(reason.into())));
                 continue;
             }
         };
@@ -226,13 +233,14 @@ impl<'a> Operation<'a> {
             path: self.path.to_owned(),
             tags: tags.map(str::to_owned).collect(),
             is_deprecated: self.fields["deprecated"] == true,
+            is_stub: self.fields.as_object().is_some_and(serde_json::Map::is_empty),
             parameters: self.parameters().into_iter().flatten().map(|(parameter, _)| parameter.name).collect(),
         }
     }
 
-    fn draft(&self) -> Result<Draft, String> {
+    fn draft(&self) -> Result<Draft, Advice> {
         if !self.options.methods().contains(&self.method) {
-            return Err("--methods doesn't name the method".into());
+            return Err(advice![TestOption::Methods, " doesn't name the method"]);
         }
         if let Some(reason) = harm::find(self.path, self.fields) {
             return Err(reason.into());
@@ -275,7 +283,7 @@ impl<'a> Operation<'a> {
                     self.add_header(&mut draft, name, &chosen?)?;
                 }
                 Place::Cookie if *required && !self.has_secret("Cookie") => {
-                    return Err("a cookie is required; add --header-from Cookie=SECRET/KEY".into());
+                    return Err(advice!["a cookie is required; add ", TestOption::HeaderFrom.set("Cookie=SECRET/KEY")]);
                 }
                 Place::FormData if *required => return Err("the body is no JSON".into()),
                 Place::Body => draft.request.body = Some(self.encode_body(fields)?),
@@ -335,7 +343,7 @@ impl<'a> Operation<'a> {
         })
     }
 
-    fn add_path(&self, draft: &mut Draft, parameters: &[(Parameter, &'a Value)]) -> Result<(), String> {
+    fn add_path(&self, draft: &mut Draft, parameters: &[(Parameter, &'a Value)]) -> Result<(), Advice> {
         let encode = |text: &str| utf8_percent_encode(text, UNSAFE_IN_PATH).to_string();
         let base = self.base_path()?;
         let full = format!("/{}/{}", base.trim_matches('/'), self.path.trim_start_matches('/'));
@@ -347,7 +355,9 @@ impl<'a> Operation<'a> {
             let found = parameters.iter().find(|(it, _)| it.place == Place::Path && it.name == name);
             draft.add_value(match found {
                 Some((_, fields)) => self.choose(name, fields)?,
-                None => self.given(name).ok_or("a parameter of the path is not described; set it with --parameter")?,
+                None => self.given(name).ok_or_else(|| {
+                    advice!["a parameter of the path is not described; set it with ", TestOption::Parameter]
+                })?,
             })?;
             rest = after;
         }
@@ -355,21 +365,23 @@ impl<'a> Operation<'a> {
         Ok(())
     }
 
-    fn add_header(&self, draft: &mut Draft, name: &str, chosen: &Chosen) -> Result<(), String> {
+    fn add_header(&self, draft: &mut Draft, name: &str, chosen: &Chosen) -> Result<(), Advice> {
         if self.has_secret(name) {
             return Ok(());
         }
         let Chosen::Stated(values) = chosen else {
-            return Err(format!(
-                "the header {} has no example; add it with --parameter or --header-from",
-                text::cut(name, 64)
-            ));
+            return Err(advice![
+                format!("the header {} has no example; add it with ", text::cut(name, 64)),
+                TestOption::Parameter,
+                " or ",
+                TestOption::HeaderFrom
+            ]);
         };
         let value = to_text(&values[0])?;
         let is_valid =
             name.len() <= 256 && name.parse::<http::HeaderName>().is_ok() && value.parse::<http::HeaderValue>().is_ok();
         if !is_valid || draft.request.headers.len() == MAX_HEADERS {
-            return Err(format!("a header is invalid, or there are more than {MAX_HEADERS}"));
+            return Err(format!("a header is invalid, or there are more than {MAX_HEADERS}").into());
         }
         draft.request.headers.push((name.to_owned(), value));
         Ok(())

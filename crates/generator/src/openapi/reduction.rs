@@ -9,6 +9,7 @@ use strum::VariantArray;
 use super::{Document, add_requests, operation};
 use crate::{Refusal, TestOptions, options::OptionsExt, requests::Requests};
 use soak_api::spec::test::Method;
+use soak_api::{advice, advice::TestOption};
 
 /// Size up to which a document stays whole. A ConfigMap has at most 1 MiB.
 const MAX_BYTES: usize = 900_000;
@@ -24,9 +25,9 @@ pub fn reduce(document: &Document, options: &TestOptions) -> Result<(String, Tes
     }
     let mut requests = Requests::default();
     for path in &options.paths {
-        requests.add_path(&format!("GET {path}"), path, options).map_err(Refusal)?;
+        requests.add_path(&format!("GET {path}"), path, options)?;
     }
-    add_requests(document, options, &mut requests).map_err(Refusal)?;
+    let omissions = add_requests(document, options, &mut requests)?;
     let include: Vec<String> = requests.all.into_iter().skip(options.paths.len()).map(|it| it.title).collect();
     let all = operation::read_all(document, options);
     let (selected, others): (Vec<_>, Vec<_>) =
@@ -34,7 +35,9 @@ pub fn reduce(document: &Document, options: &TestOptions) -> Result<(String, Tes
 
     let mut reduced: Value = COMMON.iter().filter_map(|name| Some((*name, document.root.get(name)?.clone()))).collect();
     for operation in &selected {
-        let item = document.resolve(&document.root["paths"][&operation.path]).map_err(Refusal)?;
+        let item = document
+            .resolve(&document.root["paths"][&operation.path])
+            .map_err(|problem| Refusal::invalid(TestOption::Openapi, problem))?;
         for field in ["parameters", "servers", &operation.method.to_lowercase()] {
             if let Some(value) = item.get(field) {
                 reduced["paths"][&operation.path][field] = value.clone();
@@ -44,12 +47,21 @@ pub fn reduce(document: &Document, options: &TestOptions) -> Result<(String, Tes
     add_referenced(&document.root, &mut reduced);
     // The verdict counts the operations that aren't tested.
     let mut with_others = reduced.clone();
-    for operation in others.iter().filter(|it| Method::VARIANTS.iter().any(|method| method.to_string() == it.method)) {
+    let untested: BTreeSet<&String> =
+        omissions.iter().filter(|(exclusion, _)| !exclusion.is_wanted).flat_map(|(_, titles)| titles).collect();
+    for operation in others
+        .iter()
+        .filter(|it| untested.contains(&it.title()))
+        .filter(|it| Method::VARIANTS.iter().any(|method| method.to_string() == it.method))
+    {
         with_others["paths"][&operation.path][operation.method.to_lowercase()] = json!({});
     }
     let text = [with_others, reduced].map(|it| it.to_string()).into_iter().find(|text| text.len() <= MAX_BYTES);
     let text = text.ok_or_else(|| {
-        Refusal("--openapi: the selected operations have more than 900 kB; select fewer with --include".into())
+        Refusal::invalid(
+            TestOption::Openapi,
+            advice!["the selected operations have more than 900 kB; select fewer with ", TestOption::Include],
+        )
     })?;
     let mut parameters = options.parameters.clone();
     parameters.retain(|it| {

@@ -103,7 +103,7 @@ fn each_operation_is_sent_or_listed_with_its_reason() {
     }
     let manifest = manifest(&described(document.to_string().as_bytes()), &TestOptions::default());
     assert!(
-        manifest.contains("#   GET /page-39\n") && manifest.contains("14 of the operations of the API"),
+        manifest.contains("#   GET /page-39\n") && manifest.contains("some operations of the API (14,"),
         "{manifest}"
     );
 }
@@ -319,5 +319,5 @@ fn operator_refuses_small_document_whose_references_describe_too_much() {
     document["item"] = json!({"get": {"parameters": parameters}});
     let description = Document::parse(document.to_string().as_bytes(), Limits::OPERATOR).ok();
     let soak = Soak::new(&Workload { description, ..shop() }, &TestOptions::default(), &Setting::default());
-    assert!(soak.err().unwrap().0.contains("too many operations and parameters"));
+    assert!(soak.err().unwrap().to_string().contains("too many operations and parameters"));
 }

@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 
-use super::{Builder, fault_phases, phases::REPLACE, release_phases};
-use crate::{Design, options::OptionsExt, release::Release};
+use super::{Builder, fault_phases, release_phases};
+use crate::experiments::Experiment;
+use crate::{Design, faults::Cause, options::OptionsExt, release::Release};
 use soak_api::{
     Duration, format,
     spec::criteria::{self, Check, ComparedWith, Criteria, During, Outside, Percentile, Statistic},
-    status::test_plan::LeftOut,
     text,
 };
 use soak_findings::is_of_rule;
@@ -68,11 +68,15 @@ impl Builder<'_> {
         if design.setting.has_baseline {
             checks.push(self.compare_with_baseline());
         }
-        let omitted: usize = design.traffic.iter().flat_map(|traffic| traffic.omissions.values()).map(Vec::len).sum();
+        let omissions =
+            design.traffic.iter().flat_map(|traffic| &traffic.omissions).filter(|(exclusion, _)| !exclusion.is_wanted);
+        let omitted: usize = omissions.map(|(_, operations)| operations.len()).sum();
         let operations =
-            (omitted > 0).then(|| format!("{omitted} of the operations of the API (the manifest lists them)"));
-        let gaps = design.gaps();
-        let not_tested = gaps.iter().map(LeftOut::describe).chain(operations);
+            (omitted > 0).then(|| format!("some operations of the API ({omitted}, which kubectl soak init lists)"));
+        let author = design.setting.author;
+        // The last line of a test names what doesn't apply.
+        let gaps = design.gaps().into_iter().filter(|gap| gap.cause != Cause::Workload || !author.has_test());
+        let not_tested = gaps.map(|gap| gap.word(author).describe()).chain(operations);
         Criteria {
             checks,
             release: design.release.as_ref().map(|release| self.compare_release(release).into()),
@@ -87,10 +91,11 @@ impl Builder<'_> {
     fn excused_phases(&self) -> Vec<&'static str> {
         let design = self.design;
         let mut phases = fault_phases::names(&design.faults);
-        phases.extend(design.outage().map(|_| REPLACE));
+        let replacements = design.faults.restart.into_iter().chain(design.faults.kill);
+        phases.extend(replacements.filter(|_| design.outage().is_some()).map(Experiment::name));
         if design.rollout_outage().is_some() {
             phases.extend(release_phases::ROLLOUTS);
-            phases.extend(design.faults.restart.filter(|_| design.outage().is_none()).map(|fault| fault.name));
+            phases.extend(design.faults.restart.filter(|_| design.outage().is_none()).map(Experiment::name));
         }
         phases
     }

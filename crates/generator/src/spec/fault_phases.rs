@@ -8,7 +8,8 @@ use super::{
 };
 use crate::{
     Design,
-    faults::{Action, Fault, Faults},
+    experiments::{Experiment, Fault},
+    faults::Faults,
     options::OptionsExt,
     timetable::{PAUSE_SECONDS, RECONNECT_SECONDS},
     traffic::Request,
@@ -21,6 +22,7 @@ use soak_api::{
         phase::{FaultPolicy, Repair},
         step::SleepStep,
     },
+    status::test_plan::PartKind,
 };
 
 const CLIENT_FAULTS: &str = "client-faults";
@@ -66,6 +68,7 @@ impl Builder<'_> {
             all.push(network);
         }
         all.extend(self.outages(first));
+        self.add_part(PartKind::Between);
         all.extend(self.calm_end(last));
         all.extend(self.fill_pools(last));
         all
@@ -78,16 +81,20 @@ impl Builder<'_> {
             &format!("phases/{FILL_POOLS}"),
             "Another burst fills the pools, because old and new pods need their connections at the same time.",
         );
-        let when = format!("{} && steps.{}.state == 'Succeeded'", last?, burst.name);
+        let when = format!("{} && steps.{}.state == 'Succeeded'", last?, burst.name());
         let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst) };
-        Some(Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, Some(&when), vec![step]) })
+        Some(self.part(
+            PartKind::SecondBurst,
+            Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, Some(&when), vec![step]) },
+        ))
     }
 
-    fn fault_phase(&mut self, name: &str, faults: &[&Fault]) -> Option<Phase> {
-        for fault in faults {
-            self.comment(&format!("phases/{name}/steps/{}", fault.name), fault.description);
-        }
+    fn fault_phase(&mut self, name: &str, faults: &[&Experiment]) -> Option<Phase> {
         let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault)).collect();
+        for (fault, step) in faults.iter().zip(&steps) {
+            self.comment(&format!("phases/{name}/steps/{}", step.name), fault.description);
+            self.add_steps(PartKind::Experiment(fault.kind), name, std::slice::from_ref(step));
+        }
         (!steps.is_empty()).then(|| Phase {
             fault_policy: Some(FaultPolicy::Adaptive),
             on_not_recovered: self.repair(),
@@ -116,10 +123,10 @@ impl Builder<'_> {
         json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode, "countTraffic": true})
     }
 
-    fn fault_step(&self, fault: &Fault) -> Step {
+    fn fault_step(&self, fault: &Experiment) -> Step {
         let mut template = self.fault_template();
-        match fault.action {
-            Action::Connections(connections) => {
+        match fault.fault {
+            Fault::Connections(connections) => {
                 template["network"] = self.network(connections);
                 // Dead connections last until the load has recovered.
                 if connections == ConnectionFault::Dead {
@@ -128,10 +135,10 @@ impl Builder<'_> {
                     template["duration"] = json!(OUTAGE);
                 }
             }
-            Action::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
-            Action::Outage | Action::Restart | Action::Kill | Action::Lifecycle => {}
+            Fault::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
+            Fault::OfPods => {}
         }
-        steps::inject(fault.name, template)
+        steps::inject(fault.name(), template)
     }
 
     /// Returns the fields of a `clients` fault. Its clients copy the requests of the load, unless that is a script.
@@ -170,6 +177,9 @@ impl Builder<'_> {
         let pause = SleepStep { duration: Duration::from_secs(PAUSE_SECONDS), pause_loads: true };
         let pause = steps::step("no-requests", StepBody { sleep: Some(pause.into()), ..StepBody::default() });
         let finds_spins = inspects && !self.design.options.ignores("cpu");
+        if finds_spins {
+            self.add_steps(PartKind::Idle, "calm", std::slice::from_ref(&pause));
+        }
         Some(phase("calm", when, [calm].into_iter().chain(finds_spins.then_some(pause)).collect()))
     }
 }

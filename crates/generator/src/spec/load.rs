@@ -23,6 +23,8 @@ use soak_api::{
 pub(super) const HEALTH_CHECK: &str = "health";
 /// Statuses that only the application itself sends.
 const ANY_STATUS: [u16; 13] = [200, 204, 301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 426];
+/// Statuses that are right in addition to those that the user expects.
+const SUCCESS_STATUS: [u16; 6] = [200, 201, 202, 204, 206, 304];
 const ANY_GRPC_STATUS: [&str; 5] = ["OK", "NotFound", "PermissionDenied", "Unimplemented", "Unauthenticated"];
 const LOCUST_USERS: u32 = 10;
 
@@ -143,15 +145,26 @@ impl Builder<'_> {
             value_from: None,
         };
         let path = format!("loads/{LOAD}/http/requests/{}/expectedStatus", request.name);
-        self.comment(&path, "No probe names a path, so any response of the application counts.");
+        let (expected, is_test) = (&self.design.options.expected_status, self.design.setting.author.has_test());
+        // A test must see which responses are only tolerated, because they prove nothing at its start.
+        let (allow_client_errors, expected_status) = match request.expectation {
+            expectation if !expected.is_empty() => {
+                (expectation != Expectation::Success, [&SUCCESS_STATUS[..], expected].concat())
+            }
+            Expectation::AnyAnswer if !is_test => {
+                self.comment(&path, "No probe names a path, so any response of the application counts.");
+                (false, ANY_STATUS.into())
+            }
+            expectation => (expectation != Expectation::Success, Vec::new()),
+        };
         LoadRequest {
             name: request.name.clone(),
             url: escape(&format!("{}{}", traffic.base_url, request.path)),
             method: request.method.clone(),
             headers: of_probe.iter().chain(&request.headers).map(header).collect(),
             body: request.body.as_deref().map(escape),
-            allow_client_errors: request.expectation == Expectation::NoServerError,
-            expected_status: if request.expectation == Expectation::AnyAnswer { ANY_STATUS.into() } else { Vec::new() },
+            allow_client_errors,
+            expected_status,
             ..LoadRequest::default()
         }
     }

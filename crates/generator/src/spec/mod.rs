@@ -13,7 +13,7 @@ mod steps;
 
 use crate::{Design, yaml::Comments};
 use soak_api::{
-    Duration, SoakRunSpec,
+    Duration, Phase, SoakRunSpec, Step,
     spec::{
         connection::NamedSecret,
         evidence::{EvidenceSpec, PodSelection, SnapshotSelection},
@@ -21,6 +21,7 @@ use soak_api::{
         soakrun::FailurePolicy,
         step::ResourceRef,
     },
+    status::test_plan::{PartKind, PlannedPart},
 };
 use soak_plan::permissions::referenced_secrets;
 
@@ -34,11 +35,19 @@ struct Builder<'a> {
     design: &'a Design<'a>,
     service_account: String,
     comments: Comments,
+    parts: Vec<PlannedPart>,
 }
 
-pub(crate) fn build(design: &Design<'_>) -> (SoakRunSpec, Comments) {
+/// Spec of a soak, with its comments and the steps of its parts.
+pub(crate) struct Built {
+    pub(crate) spec: SoakRunSpec,
+    pub(crate) comments: Comments,
+    pub(crate) parts: Vec<PlannedPart>,
+}
+
+pub(crate) fn build(design: &Design<'_>) -> Built {
     let service_account = design.setting.service_account.clone().unwrap_or_else(|| format!("soak-{}", design.name));
-    let mut builder = Builder { design, service_account, comments: Comments::default() };
+    let mut builder = Builder { design, service_account, comments: Comments::default(), parts: Vec::new() };
     builder.comment("serviceAccountName", "After you change this spec, `kubectl soak rbac -f` prints the roles again.");
     builder.comment("snapshots", "The report names the tested images.");
     let spec = SoakRunSpec {
@@ -55,13 +64,33 @@ pub(crate) fn build(design: &Design<'_>) -> (SoakRunSpec, Comments) {
         snapshots: vec![SnapshotSelection { cluster: None, objects: watch(builder.workload_ref()) }],
         ..SoakRunSpec::default()
     };
-    (spec, builder.comments)
+    Built { spec, comments: builder.comments, parts: builder.parts }
 }
 
 impl Builder<'_> {
     /// Adds a line above a part. The path has the names of fields, and of the items of lists.
     fn comment(&mut self, path: &str, line: impl Into<String>) {
         self.comments.add(path, line);
+    }
+
+    /// Adds some steps of a phase to a part. The parts are in the order of their first calls.
+    fn add_steps(&mut self, kind: PartKind, phase: &str, steps: &[Step]) {
+        let paths = steps.iter().map(|step| format!("{phase}/{}", step.name));
+        match self.parts.iter_mut().find(|part| part.kind == kind) {
+            Some(part) => part.steps.extend(paths),
+            None => self.parts.push(PlannedPart::new(kind, paths.collect())),
+        }
+    }
+
+    /// Adds a whole phase to a part, and returns it.
+    fn part(&mut self, kind: PartKind, phase: Phase) -> Phase {
+        self.add_steps(kind, &phase.name, &phase.steps);
+        phase
+    }
+
+    /// Adds a part that has no steps.
+    fn add_part(&mut self, kind: PartKind) {
+        self.add_steps(kind, "", &[]);
     }
 
     fn workload_ref(&self) -> ResourceRef {

@@ -72,6 +72,7 @@ impl Builder<'_> {
             owner: Some(workload.owner()),
             policy: Some(AlertPolicy::Record),
             same_builds: true,
+            watch_changes: self.design.setting.author.has_test(),
             ..Default::default()
         };
         Monitor { pod_health: Some(pods), alerts, ..named("health") }

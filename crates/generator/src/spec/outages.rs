@@ -6,8 +6,13 @@ use super::{
     Builder,
     steps::{self, phase, sleep},
 };
-use crate::{Design, faults::Action, timetable::RECONNECT_SECONDS};
-use soak_api::{Duration, Phase, Reason, Step, findings::Dependency, spec::fault::ConnectionFault};
+use crate::{Design, timetable::RECONNECT_SECONDS};
+use soak_api::{
+    Duration, Phase, Reason, Step,
+    findings::{Dependency, ExperimentKind},
+    spec::fault::ConnectionFault,
+    status::test_plan::PartKind,
+};
 
 pub(super) const PHASE: &str = "outages";
 
@@ -18,20 +23,22 @@ impl Builder<'_> {
         let (fault, scout) = faults.outage.zip(faults.scout())?;
         let path = format!("phases/{PHASE}");
         self.comment(&path, fault.description);
-        self.comment(&path, format!("The step {} has ranked them by their traffic.", scout.name));
-        let outputs = format!("steps.{}.outputs", scout.name);
+        self.comment(&path, format!("The step {} has ranked them by their traffic.", scout.name()));
+        let outputs = format!("steps.{}.outputs", scout.name());
         let exists = |rank| format!("has({outputs}.{})", Dependency::port_output(rank));
         let mut conditions = Vec::from_iter(first.cloned());
         conditions.push(exists(1));
         // An outage is a longer reset, so it would only repeat that finding.
-        let reset = faults.repeated.iter().find(|it| it.action == Action::Connections(ConnectionFault::Reset));
-        conditions.extend(reset.map(|reset| format!("steps.{}.reason != '{}'", reset.name, Reason::NotRecovered)));
+        let reset = faults.repeated.iter().find(|it| it.kind == ExperimentKind::Reset);
+        conditions.extend(reset.map(|reset| format!("steps.{}.reason != '{}'", reset.name(), Reason::NotRecovered)));
         let step = |rank| {
-            let mut step = self.outage(&format!("{}-{rank}", fault.name), &outputs, rank);
+            let mut step = self.outage(&format!("{}-{rank}", fault.name()), &outputs, rank);
             step.body.when = (rank > 1).then(|| exists(rank));
             step
         };
-        let steps = (1..=times.outages.count).map(step).chain([sleep("reconnect", RECONNECT_SECONDS)]).collect();
+        let mut steps: Vec<Step> = (1..=times.outages.count).map(step).collect();
+        self.add_steps(PartKind::Experiment(fault.kind), PHASE, &steps);
+        steps.push(sleep("reconnect", RECONNECT_SECONDS));
         let on_not_recovered = self.repair();
         Some(Phase { on_not_recovered, ..phase(PHASE, Some(&conditions.join(" && ")), steps) })
     }

@@ -9,10 +9,14 @@ use super::{
 use crate::{Design, neighbors::OwnService};
 use soak_api::{
     Duration, Phase, Step,
+    findings::ExperimentKind,
+    names::label::RESTARTED_BY,
     spec::{
         failureinjection::{Recovery, TargetSelector},
+        phase::Output,
         step::WaitStep,
     },
+    status::test_plan::PartKind,
 };
 
 /// Time after which a Service sends requests to a ready pod, and after which the clients of a headless one do, in seconds.
@@ -20,8 +24,8 @@ pub(super) const ENDPOINT_SECONDS: u64 = 5;
 pub(super) const HEADLESS_SECONDS: u64 = 40;
 /// Time in which the load shows what replaced pods have caused, in seconds.
 const SETTLE_SECONDS: u64 = 10;
-/// Name of the phase in which an outage is expected.
-pub(super) const REPLACE: &str = "replace";
+/// Time in which evictions must replace all pods.
+const EVICTION_TIME: Duration = Duration::from_secs(900);
 
 impl Builder<'_> {
     pub(super) fn setup(&mut self) -> Vec<Step> {
@@ -43,6 +47,7 @@ impl Builder<'_> {
         });
         let ready = WaitStep { failure_condition, ..steps::until(self.workload_ref(), IS_READY) };
         all.push(steps::wait("ready", ready, Some(Duration::from_secs(300))));
+        self.add_steps(PartKind::Start, "setup", &all);
         all
     }
 
@@ -56,15 +61,21 @@ impl Builder<'_> {
             self.roll_out(release, first)
         } else {
             self.comment("phases/serve", "Leaves the pods alone, so that a leak can grow.");
-            vec![calm_phase("serve", first, times.serve_seconds)]
+            vec![self.part(PartKind::Steady, calm_phase("serve", first, times.serve_seconds))]
         };
         if !faults.repeated.is_empty() {
             all.extend(self.fault_phases(first, last));
         }
+        self.add_part(PartKind::Between);
         all.extend(self.replace_pods(last));
+        if faults.lifecycle.is_some() && self.design.inspects() {
+            self.add_part(PartKind::Experiment(ExperimentKind::Lifecycle));
+        }
         if let Some(release) = release {
             all.extend(self.roll_back(release, last));
+            self.add_part(PartKind::Comparison);
         }
+        self.add_part(PartKind::Leaks);
         all
     }
 
@@ -81,41 +92,57 @@ impl Builder<'_> {
     /// Returns the phases with the restart and the killed pods.
     fn replace_pods(&mut self, when: Option<&String>) -> Vec<Phase> {
         let (faults, outage) = (&self.design.faults, self.design.outage());
-        let settle = || sleep("settle", if self.design.is_headless() { HEADLESS_SECONDS } else { SETTLE_SECONDS });
-        let restart = faults.restart.map(|fault| {
-            vec![
-                steps::restart(fault.name, self.workload_ref(), "${cycle.number}"),
-                steps::wait("restarted", steps::until(self.workload_ref(), IS_READY), None),
-                sleep("old-pods-stop", SETTLE_SECONDS),
-            ]
-        });
-        let kill = faults.kill.map(|fault| self.kill(fault.name));
-        let all = if outage.is_some() {
-            let steps = restart.into_iter().flatten().chain(kill).chain([settle()]).collect();
-            vec![phase(REPLACE, when, steps), calm_phase("recovered", when, SETTLE_SECONDS)]
-        } else {
-            let kill = kill.map(|kill| phase("kill", when, vec![kill, settle()]));
-            restart.map(|steps| phase("restart", when, steps)).into_iter().chain(kill).collect()
-        };
-        for fault in faults.restart.into_iter().chain(faults.kill) {
-            let phase = if outage.is_some() { REPLACE } else { fault.name };
-            self.comment(&format!("phases/{phase}/steps/{}", fault.name), fault.description);
+        let seconds = if self.design.is_headless() { HEADLESS_SECONDS } else { SETTLE_SECONDS };
+        let restart = faults.restart.map(|it| (it, self.restart(it.name()), sleep("old-pods-stop", seconds)));
+        let kill = faults.kill.map(|it| (it, vec![self.kill(it.name())], sleep("settle", seconds)));
+        let mut all = Vec::new();
+        for (experiment, steps, pause) in restart.into_iter().chain(kill) {
+            let name = experiment.name();
+            self.comment(&format!("phases/{name}/steps/{name}"), experiment.description);
+            if let Some(cause) = outage {
+                self.comment(&format!("phases/{name}"), format!("Requests fail in this phase, because {cause}."));
+            }
+            all.push(
+                self.part(PartKind::Experiment(experiment.kind), phase(name, when, [steps, vec![pause]].concat())),
+            );
         }
-        if let Some(cause) = outage {
-            self.comment("phases/replace", format!("Requests fail in this phase, because {cause}."));
+        if let Some(last) = faults.kill.or(faults.restart).filter(|_| outage.is_some()) {
             self.comment("phases/recovered", "The new pods must respond again.");
+            all.push(self.part(PartKind::Experiment(last.kind), calm_phase("recovered", when, SETTLE_SECONDS)));
         }
         all
+    }
+
+    /// Returns the steps of a rollout. If a tool removes its annotation, the old pods stay, so a test then evicts them.
+    fn restart(&self, name: &str) -> Vec<Step> {
+        let start = steps::restart(name, self.workload_ref(), "${cycle.number}");
+        let mut wait = steps::wait("restarted", steps::until(self.workload_ref(), IS_READY), None);
+        if !self.design.setting.author.has_test() {
+            return vec![start, wait];
+        }
+        let annotations = "object.spec.template.metadata.?annotations.orValue({})";
+        let value = format!("'{RESTARTED_BY}' in {annotations} && {annotations}['{RESTARTED_BY}'].startsWith(run.uid)");
+        wait.body.outputs.push(Output { name: "stayed".into(), value });
+        let target = TargetSelector { percent: Some(100), ..self.pods() };
+        let recovery = Recovery { timeout: Some(EVICTION_TIME), ..self.until_ready() };
+        let mut evict =
+            steps::inject("evict", json!({"target": target, "podKill": {"oneByOne": true}, "recovery": recovery}));
+        evict.body.when = Some(format!("steps.{name}.state == 'Succeeded' && !steps.restarted.outputs.stayed"));
+        vec![start, wait, evict]
+    }
+
+    fn until_ready(&self) -> Recovery {
+        Recovery {
+            object_ref: Some(self.workload_ref()),
+            success_condition: Some(IS_READY.into()),
+            ..Recovery::default()
+        }
     }
 
     fn kill(&self, name: &str) -> Step {
         let count = self.design.workload.killed_pods();
         let target = TargetSelector { count: count.try_into().ok(), ..self.pods() };
-        let recovery = Recovery {
-            object_ref: Some(self.workload_ref()),
-            success_condition: Some(IS_READY.into()),
-            ..Recovery::default()
-        };
+        let recovery = self.until_ready();
         let kill = soak_api::spec::fault::PodKillFault { within_budget: count > 1, ..Default::default() };
         steps::inject(name, json!({"target": target, "podKill": kill, "recovery": recovery}))
     }

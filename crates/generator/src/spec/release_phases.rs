@@ -15,6 +15,7 @@ use soak_api::{
         phase::Output,
         step::{AssertStep, Assertion, DeleteStep, ResourceRef},
     },
+    status::test_plan::PartKind,
 };
 
 /// Time for slow rollouts, after which the old image returns even if its run hangs.
@@ -63,16 +64,26 @@ impl Builder<'_> {
         let restart = steps::restart("restart-old", self.workload_ref(), "old");
         let old = self.change_version(release, restart, ["old-pods", "old-pods-serve"]);
         let new = self.change_version(release, self.set_image(release), ["new-pods", "new-pods-serve"]);
-        let mut all = Vec::from(self.measure(phase("prepare", when, old), "warm-up-old", OLD[0]));
-        all.extend(self.measure(phase("rollout", when, new), "warm-up-new", NEW));
+        let mut all = Vec::from(self.measure(
+            [PartKind::FreshPods, PartKind::OldVersion],
+            phase("prepare", when, old),
+            "warm-up-old",
+            OLD[0],
+        ));
+        all.extend(self.measure(
+            [PartKind::Rollout, PartKind::NewVersion],
+            phase("rollout", when, new),
+            "warm-up-new",
+            NEW,
+        ));
         all
     }
 
-    pub(super) fn roll_back(&self, release: &Release, when: Option<&String>) -> [Phase; 3] {
+    pub(super) fn roll_back(&mut self, release: &Release, when: Option<&String>) -> [Phase; 3] {
         let delete = DeleteStep { cluster: None, object_ref: image_injection(), wait: true, ignore_not_found: true };
         let delete = steps::step("old-image", StepBody { delete: Some(delete.into()), ..StepBody::default() });
         let steps = self.change_version(release, delete, ["rolled-back", "pods-serve-again"]);
-        self.measure(phase("rollback", when, steps), "warm-up-again", OLD[1])
+        self.measure([PartKind::Rollback, PartKind::OldAgain], phase("rollback", when, steps), "warm-up-again", OLD[1])
     }
 
     /// Returns a step that starts a rollout, followed by those with these names that wait for its pods.
@@ -82,10 +93,10 @@ impl Builder<'_> {
     }
 
     /// Returns a rollout, the warm-up of its pods, and the phase that measures them.
-    fn measure(&self, rollout: Phase, warm_up: &str, name: &str) -> [Phase; 3] {
+    fn measure(&mut self, [change, version]: [PartKind; 2], rollout: Phase, warm_up: &str, name: &str) -> [Phase; 3] {
         let warm_up = calm_phase(warm_up, rollout.when.as_ref(), WARM_UP_SECONDS - self.outage_seconds().unwrap_or(0));
         let measured = calm_phase(name, rollout.when.as_ref(), self.design.times.serve_seconds);
-        [rollout, warm_up, measured]
+        [self.part(change, rollout), self.part(version, warm_up), self.part(version, measured)]
     }
 
     /// Returns the time for which requests can still fail after a rollout with an outage.

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use soak_api::{
     Duration, Phase, Step, StepBody,
+    names::label::RESTARTED_BY,
     spec::step::{InjectStep, PatchStep, ResourceRef, ResourceStep, SleepStep, WaitStep},
 };
 
@@ -48,7 +49,7 @@ pub(super) fn create(name: &str, manifest: Value, success: &str, failure: Option
 
 /// Returns a step that starts a rollout. `occasion` tells it from the other ones of the run attempt.
 pub(super) fn restart(name: &str, object_ref: ResourceRef, occasion: &str) -> Step {
-    let annotations = json!({"soak.dev/restarted-by": format!("${{run.uid}}-${{run.attempt}}-{occasion}")});
+    let annotations = json!({RESTARTED_BY: format!("${{run.uid}}-${{run.attempt}}-{occasion}")});
     let patch = json!({"spec": {"template": {"metadata": {"annotations": annotations}}}});
     let patch = PatchStep { object_ref, patch, ..PatchStep::default() };
     step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })

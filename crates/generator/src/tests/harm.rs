@@ -3,7 +3,7 @@
 use super::*;
 
 fn plan(workload: &Workload, options: &TestOptions) -> Result<Soak, String> {
-    let soak = Soak::new(workload, options, &test()).map_err(|refusal| refusal.0)?;
+    let soak = Soak::new(workload, options, &test()).map_err(|refusal| refusal.to_string())?;
     Plan::parse(&soak.spec).unwrap();
     Ok(soak)
 }
@@ -76,7 +76,7 @@ fn kill_is_left_out_if_no_eviction_can_succeed_unless_it_is_named() {
         let workload = with_budgets(&specs, 4);
         let usual = plan(&workload, &with_faults("all")).unwrap().plan;
         assert!(!usual.faults.contains(&"kill".into()) && usual.blocked_drain.unwrap().contains(reason));
-        assert!(usual.left_out.iter().any(|it| it.part == "the fault kill" && it.reason.contains(reason)));
+        assert!(usual.left_out.iter().any(|it| it.part == "the kill" && it.reason.contains(reason)));
         let named = plan(&workload, &with_faults("all,kill")).unwrap().plan;
         assert!(named.actions.contains(&"deletes 1 pod".into()) && named.blocked_drain.is_some());
     }

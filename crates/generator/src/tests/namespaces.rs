@@ -48,14 +48,12 @@ fn only_policy_that_isolates_pods_is_named() {
 #[test]
 fn strict_test_refuses_only_what_permissions_or_policies_rule_out() {
     let strict = TestOptions { strict: true, ..TestOptions::default() };
-    let without_network = Workload { network_mode: NetworkMode::Impossible("of a policy".into()), ..shop() };
-    for denied in [without_network, Workload { inspection_obstacle: Some("of a policy".into()), ..shop() }] {
-        let refusal = Soak::new(&denied, &strict, &test()).err().unwrap();
-        assert!(refusal.0.contains("because of a policy"), "{refusal}");
-        assert!(refusal.in_spec().to_string().starts_with("spec.test.strict: "));
-        let plan = Soak::new(&denied, &TestOptions::default(), &test()).unwrap().plan;
-        assert!(plan.left_out.iter().any(|it| it.is_denied && !it.fix.is_empty()));
-    }
+    let denied = Workload { inspection_obstacle: Some("of a policy".into()), ..shop() };
+    let refusal = Soak::new(&denied, &strict, &test()).err().unwrap();
+    assert!(refusal.to_string().contains("because of a policy"), "{refusal}");
+    assert!(refusal.in_spec().to_string().starts_with("spec.test.strict: "));
+    let plan = Soak::new(&denied, &TestOptions::default(), &test()).unwrap().plan;
+    assert!(plan.left_out.iter().any(|it| it.is_denied && !it.fix.is_empty()));
     assert!(!Soak::new(&example("redis"), &strict, &test()).unwrap().plan.left_out.is_empty());
 }
 
@@ -68,8 +66,7 @@ fn digest_of_plan_follows_requests_and_faults_but_not_account() {
     let agreed = digest(&shop(), &items(), "a");
     assert_eq!(digest(&shop(), &items(), "b"), agreed);
     assert_ne!(digest(&shop(), &TestOptions { paths: list("/other"), ..items() }, "a"), agreed);
-    let without_network = Workload { network_mode: NetworkMode::Impossible(String::new()), ..shop() };
-    assert_ne!(digest(&without_network, &items(), "a"), agreed);
+    assert_ne!(digest(&shop(), &TestOptions { faults: list("all,-network"), ..items() }, "a"), agreed);
 }
 
 #[test]

@@ -90,7 +90,7 @@ fn gate_with_ambiguous_port_needs_port_or_no_load() {
         generate(&workload, &TestOptions { port: Some("8080".into()), ..gate.clone() }).0["spec"]["loads"].is_array()
     );
     let without_load = generate(&workload, &TestOptions { rate: Some(0), ..gate.clone() }).0;
-    assert!(without_load["spec"]["criteria"]["notTested"].to_string().contains("responses"));
+    assert!(without_load["spec"]["loads"].is_null() && without_load["spec"]["criteria"]["notTested"].is_null());
     generate(&Workload { services: Vec::new(), ..workload }, &gate);
 }
 

@@ -42,14 +42,12 @@ fn outages_take_no_time_from_search_for_leaks() {
         let sleeps = early.flat_map(|phase| &phase.steps).filter_map(|step| step.body.sleep.as_ref());
         sleeps.map(|sleep| sleep.duration.as_std().as_secs()).sum::<u64>()
     };
-    for (duration, count) in
-        [(None, 3), (Some("8m"), 0), (Some("11m"), 2), (Some("20m"), 3), (Some("1h"), 8), (Some("72h"), 8)]
-    {
+    for (duration, count) in [(None, 3), (Some("11m"), 2), (Some("20m"), 3), (Some("1h"), 8), (Some("72h"), 8)] {
         let (soak, earlier) = (plan(&shop(), "all", duration), plan(&shop(), "all,-outage", duration));
         assert_eq!(outages(&soak).len(), count, "{duration:?}");
         assert!(unbroken(&soak) >= unbroken(&earlier), "{duration:?}");
         assert!(duration.is_none() || soak.plan.duration == earlier.plan.duration);
-        assert_eq!(soak.plan.left_out.iter().any(|it| it.part == "the fault outage"), count == 0);
+
         assert!(3 * soak.spec.cycles.unwrap() as usize + count <= 36, "a pod gets a limited number of network faults");
     }
 }
@@ -67,7 +65,8 @@ fn list_without_outage_still_looks_for_requests_that_hang() {
 fn outages_need_fault_that_finds_dependencies() {
     assert!(outages(&plan(&shop(), "all,-stall", None))[0].to_string().contains("steps.reset.outputs"));
     let soak = plan(&shop(), "outage,kill", None);
-    assert!(outages(&soak).is_empty() && soak.plan.left_out[0].fix.contains("stall"));
+    assert_eq!(soak.plan.faults, ["reset", "outage", "kill"]);
+    assert!(refusal(&shop(), &with_faults("all,-stall,-reset", None)).ends_with("--faults all,-stall,-reset,-outage"));
 }
 
 #[test]

@@ -83,7 +83,8 @@ fn specs_equal_their_snapshots() {
 #[test]
 fn account_for_tests_can_execute_each_spec() {
     let granted = permissions::for_test().known;
-    for (name, workload, options) in cases() {
+    // A test refuses the shortest duration, which has no outages.
+    for (name, workload, options) in cases().into_iter().filter(|(name, ..)| *name != "shortest") {
         let workload = Workload { can_read_usage: false, ..workload };
         let spec = Soak::new(&workload, &options, &test()).unwrap().spec;
         let needed = permissions::for_run(&spec, &Plan::parse(&spec).unwrap(), &soak_expr::Scope::new());

@@ -145,6 +145,7 @@ fn format_list(runs: &[Value], all_namespaces: bool, is_wide: bool, now: DateTim
         Some(Value::String(time)) if name == "AGE" => time.parse().map_or_else(|_| "-".into(), |time| age(time, now)),
         Some(Value::String(text)) if !text.is_empty() => text.clone(),
         None | Some(Value::Null | Value::String(_)) => "-".to_owned(),
+        _ if ["SUCCEEDED", "FAILED"].contains(&name) && run.pointer("/status/plan").is_some() => "-".to_owned(),
         Some(value) => value.to_string(),
     };
     let mut runs = Vec::from_iter(&runs);
@@ -326,11 +327,21 @@ fn summary(run: &SoakRun, status: &RunState, now: DateTime<Utc>) -> [(&'static s
             "Cycles",
             if status.progress.is_empty() {
                 String::new()
+            } else if status.test_plan.is_some() {
+                // A cycle of a test can succeed although the test fails.
+                status.progress.clone()
             } else {
                 format!("{}, {} succeeded, {} failed{inconclusive}", status.progress, counts.succeeded, counts.failed)
             },
         ),
-        ("Success rate", status.success_rate.replace(" (", " (confidence interval ")),
+        (
+            "Success rate",
+            if status.test_plan.is_some() {
+                String::new()
+            } else {
+                status.success_rate.replace(" (", " (confidence interval ")
+            },
+        ),
         ("Duration", status.started_at.map_or_default(|started| elapsed(started, end))),
         ("Remaining", remaining::describe(&run.spec, status, now).unwrap_or_default()),
         (

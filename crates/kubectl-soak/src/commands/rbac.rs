@@ -61,7 +61,7 @@ pub(super) async fn init(cluster: &Cluster, options: &InitOptions) -> Result<Exi
     let operator_arguments = super::doctor::operator_arguments(cluster).await;
     let workload = Box::pin(shape.read(cluster, workload, &operator_arguments, reader)).await?;
     let service_account = has_account.then(|| TEST_ACCOUNT.to_owned());
-    let setting = Setting { service_account, schedule: schedule.clone(), has_baseline: false };
+    let setting = Setting { service_account, schedule: schedule.clone(), ..Setting::default() };
     let soak = Soak::new(&workload, &shape.options, &setting)?;
     let roles = if has_account { String::new() } else { render_roles(cluster, &soak).await? };
     print(&format!("{}{roles}---\n{}", soak.header, soak.manifest))?;

@@ -90,8 +90,8 @@ fn survey<'a>(cluster: &'a Cluster, operator_arguments: &[String], reader: Reade
 }
 
 impl From<Refusal> for CliError {
-    fn from(Refusal(problem): Refusal) -> Self {
-        Self::InvalidWorkload(problem)
+    fn from(refusal: Refusal) -> Self {
+        Self::InvalidWorkload(refusal.to_string())
     }
 }
 

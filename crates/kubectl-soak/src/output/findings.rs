@@ -31,7 +31,7 @@ pub(crate) fn styled_warning(warning: &Finding) -> Vec<String> {
 }
 
 fn block(finding: &Finding, (word, style): (&str, Style)) -> Vec<String> {
-    let Finding { id, message, details, fix, skip, .. } = finding;
+    let Finding { id, message, details, fix, skip, repeat, .. } = finding;
     let wrap = |start: &str, indent: &str, text: &str| {
         let options = textwrap::Options::new(WIDTH).initial_indent(start).subsequent_indent(indent);
         let options = options.word_splitter(textwrap::WordSplitter::NoHyphenation);
@@ -41,8 +41,10 @@ fn block(finding: &Finding, (word, style): (&str, Style)) -> Vec<String> {
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     let labeled = details.iter().map(|detail| ("  Note:  ", sentence(detail)));
     let labeled = labeled.chain([("  Fix:   ", sentence(fix))]).chain(skip.iter().map(|it| ("  Allow: ", it.clone())));
-    let labeled = labeled.chain(explain_command(finding.kind).map(|command| ("  More:  ", command)));
     lines.extend(labeled.flat_map(|(label, text)| wrap(label, "         ", &text)));
+    // A command must stay on one line, so that it can be copied.
+    let commands = [("  Repeat: ", repeat.clone()), ("  More:  ", explain_command(finding.kind))];
+    lines.extend(commands.into_iter().filter_map(|(label, command)| Some(format!("{label}{}", printable(&command?)))));
     lines
 }
 

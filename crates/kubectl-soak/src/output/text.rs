@@ -166,7 +166,11 @@ pub(crate) fn format_cycles(run: &RunRecords) -> String {
     if missing > 0 {
         text = format!("{text}\nThe records of {missing} more cycles no longer exist.\n");
     }
-    if run.cycles.iter().all(|cycle| cycle.outcome == Outcome::Succeeded) && missing == 0 && !rows.is_empty() {
+    if run.cycles.iter().all(|cycle| cycle.outcome == Outcome::Succeeded)
+        && missing == 0
+        && !rows.is_empty()
+        && run.test_plan().is_none()
+    {
         text = format!("{text}\nAll cycles succeeded.\n");
     }
     text

@@ -33,6 +33,11 @@ pub struct RunRecords {
 }
 
 impl RunRecords {
+    /// Returns the plan of the run if it is a test.
+    pub fn test_plan(&self) -> Option<&soak_api::status::test_plan::TestPlan> {
+        self.summary.as_ref()?.test.as_deref()
+    }
+
     /// Removes the logs of the system and of steps, so that a report can be published.
     pub fn remove_logs(&mut self) {
         let remove =

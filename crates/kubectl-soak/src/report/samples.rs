@@ -91,6 +91,7 @@ fn section_record(
             name: step.into(),
             kind: Some(kind.into()),
             deselected: false,
+            experiment: None,
             ignores_recovery: false,
             state: StepState::Succeeded,
             attempts: 1,

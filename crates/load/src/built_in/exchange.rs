@@ -27,11 +27,11 @@ const REQUESTS_PER_GUESS: u32 = 100;
 const MAX_GUESSES: u32 = 5;
 
 /// Response with which a request has succeeded.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) enum Success {
     Expected,
-    /// A redirect that `expectedStatus` doesn't list.
-    Redirect,
+    /// A redirect that `expectedStatus` doesn't list, with its location.
+    Redirect(http::StatusCode, Option<Box<header::HeaderValue>>),
     /// A status that only `allowClientErrors` allows.
     ClientError(http::StatusCode),
 }

@@ -33,6 +33,11 @@ impl Call {
         let body = self.0.body.render(number, seed);
         let (lease, response) = client.send(|| self.0.head.build(number, seed, body.clone())).await?;
         let status = response.status();
+        let location = if status.is_redirection() {
+            response.headers().get(header::LOCATION).cloned().map(Box::new)
+        } else {
+            None
+        };
         let mut kept = match observer {
             Some(observer) if status.is_success() => observer.start_body(response.headers()),
             _ => None,
@@ -40,7 +45,7 @@ impl Call {
         let read = read_body(response, self.0.body_contains.as_ref(), kept.as_deref_mut());
         let problem = read.await.map_err(|error| failure_from(&error))?;
         client.server.release(lease);
-        let success = self.judge(client, status, problem)?;
+        let success = self.judge(client, status, location, problem)?;
         if let Some(observer) = observer {
             observer.count(&cause::status(status.as_u16()));
             kept.into_iter().for_each(Body::finish);
@@ -49,7 +54,13 @@ impl Call {
     }
 
     /// Judges a response. `problem` is that of its body.
-    fn judge(&self, client: &Client, status: StatusCode, problem: Option<String>) -> Result<Success, Failure> {
+    fn judge(
+        &self,
+        client: &Client,
+        status: StatusCode,
+        location: Option<Box<header::HeaderValue>>,
+        problem: Option<String>,
+    ) -> Result<Success, Failure> {
         match problem {
             _ if !self.expects(status) => {
                 if status == StatusCode::UNAUTHORIZED {
@@ -61,7 +72,7 @@ impl Call {
                 if is_allowed { Ok(Success::ClientError(status)) } else { Err(unexpected_status(status)) }
             }
             Some(problem) => Err(Failure::new(cause::UNEXPECTED_RESPONSE, problem)),
-            None if self.is_unlisted_redirect(status) => Ok(Success::Redirect),
+            None if self.is_unlisted_redirect(status) => Ok(Success::Redirect(status, location)),
             None => Ok(Success::Expected),
         }
     }

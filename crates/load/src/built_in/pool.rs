@@ -202,12 +202,11 @@ impl Drop for Flight<'_> {
         });
         pool.recorder.record(&job.request.name, latency, result.as_ref().err());
         match result {
-            Ok(Success::Redirect) => pool.recorder.mark(&job.request.name, |tally| tally.redirects += 1),
-            Ok(Success::ClientError(status)) => pool.recorder.mark(&job.request.name, |tally| {
-                tally.client_errors += 1;
-                tally.denied +=
-                    u64::from(matches!(status, http::StatusCode::UNAUTHORIZED | http::StatusCode::FORBIDDEN));
-            }),
+            Ok(Success::Redirect(status, location)) => {
+                let location = location.as_ref().and_then(|it| it.to_str().ok()).unwrap_or_default();
+                pool.recorder.tolerate(&job.request.name, status, location);
+            }
+            Ok(Success::ClientError(status)) => pool.recorder.tolerate(&job.request.name, status, ""),
             Ok(Success::Expected) | Err(_) => {}
         }
         pool.busy.update(|busy| busy - 1);

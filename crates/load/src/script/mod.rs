@@ -114,6 +114,7 @@ async fn run_once<T: Tool>(
                     LogLine::Debug => return,
                     LogLine::Started => return samples.start(),
                     LogLine::Exception(message) => samples.exception(message),
+                    LogLine::Error(message) => recorder.explain_silence(message),
                     _ => {}
                 }
                 log.write(&line);

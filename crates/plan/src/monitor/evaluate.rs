@@ -262,6 +262,8 @@ pub struct MonitorObservation {
     pub images: Vec<super::PodImage>,
     /// Latest ends of the containers of a `podHealth` monitor, oldest first.
     pub restarts: Vec<Restart>,
+    /// Changes by others. Empty unless a `podHealth` monitor has `watchChanges`.
+    pub changes: super::Changes,
     /// Time between two samples.
     pub interval_milliseconds: u64,
     is_checked: bool,
@@ -302,6 +304,7 @@ impl MonitorObservation {
             inspections: Inspections::default(),
             images: Vec::new(),
             restarts: Vec::new(),
+            changes: super::Changes::default(),
             is_recorded: false,
         }
     }

@@ -90,6 +90,8 @@ pub struct Inspections {
     pub starvations: Vec<Starvation>,
     /// Number of running pods that match the selector.
     pub serving_pods: usize,
+    /// Names of the Services to which the pods have had connections.
+    pub services: Vec<String>,
 }
 
 impl Inspections {

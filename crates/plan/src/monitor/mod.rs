@@ -2,6 +2,7 @@
 //!
 //! This folder may use `soak-expr` and `soak-analysis`.
 
+mod changes;
 mod evaluate;
 mod images;
 mod leaks;
@@ -12,6 +13,7 @@ mod recent;
 pub mod starvation;
 mod usage;
 
+pub use changes::{Changes, Disturbance, Place};
 pub use evaluate::{
     ActiveCondition, MAX_SUBJECTS, MonitorError, MonitorObservation, Subject, SubjectEvaluation, evaluate, to_sample,
 };

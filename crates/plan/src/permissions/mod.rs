@@ -154,7 +154,17 @@ fn add_monitor(collector: &mut Collector<'_>, monitor: &MonitorPlan) {
     match &monitor.source {
         // Also a monitor of a single object watches all objects of the kind.
         Source::Resource(_) => collector.add(WATCH, &Objects::referenced(&fields)),
-        Source::PodHealth(_) => collector.add(WATCH, &pods),
+        Source::PodHealth(it) => {
+            collector.add(WATCH, &pods);
+            if let Some(owner) = it.owner.as_ref().filter(|_| it.watch_changes) {
+                collector.add(WATCH, &Objects::of("apps/v1", &owner.kind).in_namespace(&fields["namespace"]));
+                for objects in [Objects::of("v1", "Service"), own_kind("FailureInjection")] {
+                    let necessity =
+                        Necessity::Optional("the restarts and faults of dependencies count against the service");
+                    collector.add_as(necessity, WATCH, &objects.in_namespace(&fields["namespace"]));
+                }
+            }
+        }
         Source::PodUsage(_) => {
             collector.add(WATCH, &pods);
             collector.add(&["list"], &Objects::pod_metrics().in_namespace(&fields["namespace"]));

@@ -55,7 +55,7 @@ pub enum EntryObservation {
         uid: String,
         state: Box<Self>,
     },
-    /// The target is being deleted, which can't be reverted, but it is still running.
+    /// The fault needs more time: its target is being deleted but still runs, or its pod waits for a node.
     Terminating {
         until: DateTime<Utc>,
         message: String,

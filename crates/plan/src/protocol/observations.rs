@@ -11,6 +11,7 @@ use soak_api::{
     checkpoint::{
         BaselineData, FailedPods, Failure, OutputValue, RecordRef, SavedPod, SectionKind, SentSignal, is_same_cluster,
     },
+    findings::ExperimentResult,
     outages::Outages,
 };
 
@@ -27,6 +28,8 @@ pub struct StepResult {
     /// Failure. Unset if the attempt succeeded.
     pub failure: Option<Failure>,
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Result of the experiment of an `inject` step. The engine completes it, and adds its outputs.
+    pub experiment: Option<Box<ExperimentResult>>,
     /// Whether the step wrote what looks like further outputs, but they can't be read.
     pub has_unread_outputs: bool,
     /// Words next to which the step wrote what can be a value.
@@ -56,6 +59,11 @@ impl Mentions {
 }
 
 impl StepResult {
+    /// Returns the result of its experiment for a change.
+    pub fn experiment_mut(&mut self) -> &mut ExperimentResult {
+        self.experiment.get_or_insert_default()
+    }
+
     /// Returns a success without outputs.
     pub fn succeeded() -> Self {
         Self::default()

@@ -49,8 +49,7 @@ pub use criteria::{
 pub use loads::{FAILED_REQUESTS, FAILING_SECONDS, LoadPlan};
 pub(super) use references::resolve_parameters;
 pub use steps::{
-    AssertionPlan, InjectionTiming, LoadRecovery, PhasePlan, RepairRole, StepGroup, StepItem, StepPlan, Trouble,
-    clients_faults,
+    AssertionPlan, InjectionTiming, LoadRecovery, PhasePlan, RepairRole, StepGroup, StepItem, StepPlan, clients_faults,
 };
 
 /// Name of the only phase of the setup.

@@ -9,31 +9,38 @@ use std::{
 };
 
 use futures::FutureExt;
-use k8s_openapi::api::core::v1::ConfigMap;
-use kube::{ResourceExt, runtime::reflector::ObjectRef};
+use k8s_openapi::api::core::v1::{ConfigMap, PodSpec};
+use kube::{Api, ResourceExt, runtime::reflector::ObjectRef};
 use parking_lot::Mutex;
 
 use crate::controller::run::{
     cache::RunCache,
     context::{RunContext, run_identity},
 };
+use soak_actions::{
+    faults::find_helper_refusal,
+    steps::{Assignment, worker_manifest},
+};
 use soak_api::{
-    Reason, SoakRun, SoakRunSpec, limits,
+    Reason, RunState, SoakRun, SoakRunSpec,
+    advice::{Author, TestOption},
+    limits,
     names::label,
     spec::{
         connection::KeyRef,
-        test::{TestSpec, is_name, name_fields},
+        test::{TestSpec, is_name},
     },
     status::test_plan::TestPlan,
 };
 use soak_engine::{Obstacle, Planning};
 use soak_expr::blocking::run_blocking;
 use soak_generator::{
-    Refusal, Script, Setting, Soak, Tool, Workload,
+    NetworkMode, Refusal, Script, Setting, Soak, Tool, Workload,
     openapi::{self, Document},
 };
 use soak_limits::{LIMITS, fair, memory};
 use soak_net::cluster::error::{ApiFailure, Class};
+use soak_plan::Plan;
 use soak_plan::run::test::{check_fields, merge};
 use soak_survey::{Reader, Survey, SurveyError};
 
@@ -42,6 +49,9 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 /// Memory that the largest OpenAPI spec takes while it is parsed.
 const DOCUMENT_BYTES: usize = 32 << 20;
+
+/// Maximum length of the command that each finding repeats, in bytes.
+const MAX_COMMAND: usize = 1_024;
 
 /// Test with its plan.
 pub struct Planned {
@@ -137,27 +147,30 @@ async fn plan(ctx: &RunContext, run: &SoakRun) -> Result<Planned, Obstacle> {
     let invalid = |message: String| Obstacle { reason: Reason::InvalidSpec, message, is_final: true };
     check_fields(&run.spec).map_err(|error| invalid(error.to_string()))?;
     let planner = Task { ctx, run, test, namespace: &run.namespace().unwrap_or_default() };
-    soak_generator::check_test(test).map_err(|refusal| invalid(planner.word(&refusal.0)))?;
+    soak_generator::check_test(test).map_err(|refusal| invalid(refusal.word(planner.author())))?;
     let required_label = planner.find_missing_label().await?;
-    let workload = Box::pin(planner.read_workload()).await?;
+    let mut workload = Box::pin(planner.read_workload()).await?;
     let setting = Setting {
+        author: planner.author(),
         schedule: None,
         service_account: Some(run.spec.service_account_name.clone()),
         has_baseline: run.spec.criteria.baseline.is_some(),
     };
-    let soak = run_blocking(|| Soak::new(&workload, &test.options, &setting));
-    let Soak { spec, mut plan, .. } = soak.map_err(|refusal| planner.refuse(&refusal))?;
+    let generate = |workload: &Workload| {
+        run_blocking(|| Soak::new(workload, &test.options, &setting)).map_err(|refusal| planner.refuse(&refusal))
+    };
+    // Only a spec says what the pod of the load looks like.
+    workload.admitted_worker = Box::pin(planner.try_worker(&merge(&run.spec, generate(&workload)?.spec))).await;
+    let Soak { spec, plan, .. } = generate(&workload)?;
     if test.agreed_plan.is_some() && test.agreed_plan != plan.digest {
         return Err(refused(format!(
             "the requests or faults for {} differ from those that were agreed to, because the workload or its namespace has changed; start the test again",
             test.workload_ref
         )));
     }
-    let left_out = plan.left_out.iter_mut().flat_map(|it| [&mut it.reason, &mut it.fix]);
-    for text in plan.notes.iter_mut().chain(left_out) {
-        *text = planner.word(text);
-    }
-    Ok(Planned { spec: merge(&run.spec, spec), plan: TestPlan { required_label, ..plan } })
+    let file = run.annotations().get(label::TEST_FILE).map(String::as_str);
+    let base_command = Some(test.command(planner.namespace, file)).filter(|command| command.len() <= MAX_COMMAND);
+    Ok(Planned { spec: merge(&run.spec, spec), plan: TestPlan { required_label, base_command, ..plan } })
 }
 
 /// One attempt to plan a test.
@@ -169,13 +182,41 @@ struct Task<'a> {
 }
 
 impl Task<'_> {
-    /// Names the options as the author of the run knows them.
-    fn word(&self, message: &str) -> String {
-        if self.run.annotations().contains_key(label::TEST_COMMAND) { message.into() } else { name_fields(message) }
+    /// Returns who has written the run.
+    fn author(&self) -> Author {
+        if self.run.annotations().contains_key(label::TEST_COMMAND) { Author::Command } else { Author::Manifest }
     }
 
-    fn refuse(&self, Refusal(message): &Refusal) -> Obstacle {
-        refused(self.word(message))
+    fn refuse(&self, refusal: &Refusal) -> Obstacle {
+        refused(refusal.word(self.author()))
+    }
+
+    /// Returns the spec with which the cluster would admit the pod of the load, or the message with which it refuses that.
+    async fn try_worker(&self, spec: &SoakRunSpec) -> Option<Result<Box<PodSpec>, String>> {
+        let plan = run_blocking(|| Plan::parse(spec)).ok()?;
+        let (identity, scope) =
+            (run_identity(self.run), soak_plan::run::scope::scope(&plan, self.run, &RunState::default()));
+        let manifest = worker_manifest(
+            &identity,
+            plan.run_loads.first()?,
+            &scope,
+            &self.ctx.step_settings,
+            &Assignment::default(),
+        )
+        .ok()?;
+        let client = self.ctx.controller.clusters.operator_cluster().clients.client(&identity.account()).ok()?;
+        soak_actions::try_pod(&Api::namespaced(client, self.namespace), manifest)
+            .await
+            .map(|spec| spec.map(Box::new))
+            .transpose()
+    }
+
+    /// Returns why the cluster refuses the helper that network faults would need. A policy can do that whatever the label of its namespace says.
+    async fn try_helper(&self, workload: &Workload) -> Option<String> {
+        let settings = self.ctx.node_helper.as_ref().filter(|_| workload.network_mode == NetworkMode::Node)?;
+        let node = workload.running_pod()?.node_name.as_deref()?;
+        let message = find_helper_refusal(self.ctx.controller.clusters.operator_cluster(), settings, node).await?;
+        Some(format!("the cluster refuses both containers with NET_ADMIN and the privileged helper ({message})"))
     }
 
     /// Returns the label without which the operator injects no fault. Only a dry run can do without it.
@@ -203,7 +244,7 @@ impl Task<'_> {
         let client = clients.client(&run_identity(self.run).account()).map_err(|error| refused(error.to_string()))?;
         let limits = soak_survey::Limits {
             allows_ephemeral_network: limits.allow_ephemeral_network,
-            has_node_helpers: self.ctx.has_node_helpers,
+            has_node_helpers: self.ctx.node_helper.is_some(),
             max_targets: limits.max_targets as u64,
             max_percent: limits.max_percent as u64,
         };
@@ -214,7 +255,9 @@ impl Task<'_> {
             SurveyError::Api(failure) => failed(failure),
         })?;
         let (description, script) = (self.read_openapi(&survey, &workload).await?, self.read_script(&survey).await?);
-        Ok(Workload { description, script, ..workload })
+        let network_mode =
+            self.try_helper(&workload).await.map_or_else(|| workload.network_mode.clone(), NetworkMode::Impossible);
+        Ok(Workload { network_mode, description, script, ..workload })
     }
 
     async fn read_openapi(&self, survey: &Survey<'_>, workload: &Workload) -> Result<Option<Document>, Obstacle> {
@@ -243,7 +286,9 @@ impl Task<'_> {
             ""
         };
         let document = run_blocking(|| Document::parse(&bytes, limits));
-        document.map(Some).map_err(|problem| self.refuse(&Refusal(format!("--openapi: {problem}{fix}"))))
+        document
+            .map(Some)
+            .map_err(|problem| self.refuse(&Refusal::invalid(TestOption::Openapi, format!("{problem}{fix}"))))
     }
 
     async fn read_script(&self, survey: &Survey<'_>) -> Result<Option<Script>, Obstacle> {

@@ -170,7 +170,8 @@ impl Replay<'_> {
                 if recovery.is_some() {
                     outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready.try_into()?));
                 }
-                let result = StepResult { failure, outputs, running_at: since, ..StepResult::default() };
+                let experiment = soak_api::stored::experiments::from_outputs(&key.step, &outputs);
+                let result = StepResult { failure, outputs, experiment, running_at: since, ..StepResult::default() };
                 return Ok(StepObservation::Finished(result));
             }
             ensure!(now - end.at <= TOLERANCE, "the run needs {} for longer than the recording", name(key));

@@ -1,5 +1,6 @@
 //! Creates the object of a fault, and deletes it to revert the fault.
 
+use chrono::{DateTime, TimeDelta};
 use kube::{Resource, ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
@@ -25,6 +26,9 @@ use soak_net::cluster::{
     object::WriteMode,
 };
 use soak_plan::protocol::injection::EntryObservation;
+
+/// Time that an autoscaler gets to add a node, besides the minute that each fault has for its start.
+const SCHEDULING_TIME: TimeDelta = TimeDelta::minutes(3);
 
 /// Returns the journal entry of an object to create. Without a name, the object gets one that is unique to the injection. Without a
 /// namespace, it is created in the injection's namespace. A dry run checks the manifest.
@@ -257,6 +261,7 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
                 message: format!("{title} has failed{}{cause}", code.unwrap_or_default()),
             }
         }
+        Some(_) if let Some(unscheduled) = wait_for_node(title, object) => unscheduled,
         Some(_) => {
             let mut waiting = declared_containers::statuses(object).map(|container| &container["state"]["waiting"]);
             let is_helper = object.data["spec"]["containers"][0]["command"][0] == PROGRAM;
@@ -268,6 +273,19 @@ fn evaluate_object(title: &str, object: &DynamicObject) -> EntryObservation {
             EntryObservation::Retrying { message: format!("{title} is not running yet{cause}") }
         }
     }
+}
+
+/// Returns the state of one of our pods that has no node yet. The injection waits a further minute after the time in it.
+fn wait_for_node(title: &str, pod: &DynamicObject) -> Option<EntryObservation> {
+    let spec = &pod.data["spec"];
+    if spec["containers"][0]["command"][0] != PROGRAM || spec["nodeName"].is_string() {
+        return None;
+    }
+    let created_at = DateTime::from_timestamp(pod.creation_timestamp()?.0.as_second(), 0)?;
+    let mut conditions = pod.data["status"]["conditions"].as_array().into_iter().flatten();
+    let reason = conditions.find(|it| it["type"] == "PodScheduled" && it["status"] == "False")?;
+    let message = format!("{title} has no node: {}", reason["message"].as_str().unwrap_or_default());
+    Some(EntryObservation::Terminating { until: created_at + SCHEDULING_TIME, message })
 }
 
 /// Returns how the fault ended, or `None` while it is active.

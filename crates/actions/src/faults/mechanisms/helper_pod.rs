@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use kube::Resource;
+use kube::{Api, Resource};
 use serde_json::{Value, json};
 
 use crate::{
@@ -11,9 +11,11 @@ use crate::{
 };
 use soak_api::{
     names::{OPERATOR_FIELD_MANAGER, label},
-    status::injection::{FaultFigures, HelperTask},
+    status::injection::{FaultFigures, HelperTask, ObjectRef},
 };
 use soak_helper::{ExitStatus, PROGRAM};
+use soak_limits::clock;
+use soak_net::cluster::{Cluster, client::Account};
 
 /// Name of the container that injects the fault.
 const CONTAINER: &str = "helper";
@@ -98,6 +100,39 @@ pub(crate) fn manifest(settings: &HelperSettings, spec: &HelperPodSpec<'_>) -> V
     });
     pull_secrets::add(&mut pod, &settings.pull_secrets);
     pod
+}
+
+/// Returns the reason for which the cluster refuses a helper on a node in a dry run. No spec has a part in that pod.
+pub async fn find_helper_refusal(cluster: &Cluster, settings: &HelperSettings, node: &str) -> Option<String> {
+    let pod = ObjectRef { namespace: settings.namespace.clone(), name: "soak-dry-run".into(), ..ObjectRef::default() };
+    let task = HelperTask {
+        pod,
+        node: node.into(),
+        container_id: String::new(),
+        arguments: vec!["shape".into()],
+        one_shot: false,
+    };
+    let empty = String::new;
+    let injection = InjectionIdentity {
+        name: "dry-run".into(),
+        namespace: empty(),
+        uid: "dry-run".into(),
+        service_account: empty(),
+    };
+    let now = clock::now();
+    let spec = HelperPodSpec {
+        task: &task,
+        command: HelperCommand::Inject,
+        pod_uid: "",
+        injection: &injection,
+        now,
+        start_deadline: now,
+        deadline: now,
+        duration: None,
+    };
+    let account = Account { namespace: settings.namespace.clone(), name: settings.service_account.clone() };
+    let api = Api::namespaced(cluster.clients.client(&account).ok()?, &settings.namespace);
+    crate::try_pod(&api, manifest(settings, &spec)).await.err()
 }
 
 fn target_arguments(spec: &HelperPodSpec<'_>) -> Vec<String> {

@@ -224,8 +224,12 @@ impl Inspectors {
 
     /// Returns the inspections, and the collections since the last call.
     pub(super) fn take_results(&mut self) -> Inspections {
-        let mut results =
-            Inspections { skipped_pods: self.skipped_pods, serving_pods: self.serving_pods, ..Inspections::default() };
+        let mut results = Inspections {
+            skipped_pods: self.skipped_pods,
+            serving_pods: self.serving_pods,
+            services: self.peers.services(),
+            ..Inspections::default()
+        };
         for reader in &self.readers {
             let mut received = reader.received.lock();
             self.peers.rename(&mut received);

@@ -43,6 +43,11 @@ impl Peers {
         }
     }
 
+    /// Returns the names of the Services that were found.
+    pub(super) fn services(&self) -> Vec<String> {
+        self.0.values().flatten().cloned().collect()
+    }
+
     /// Replaces the known addresses in the names of sites.
     pub(super) fn rename(&self, received: &mut Received) {
         let name_of = |address: IpAddr| self.0.get(&address)?.as_ref();

@@ -124,6 +124,9 @@ pub fn worker_manifest(
     labels.push((label::WORKER, assignment.number.to_string()));
     let mut template = default_template(&spec, image, &selector.into(), assignment.user.unwrap_or(SCRIPT_USER));
     add_values(&mut template["spec"], &sources);
+    // An evicted worker leaves a gap in the load.
+    template["metadata"]["annotations"]["cluster-autoscaler.kubernetes.io/safe-to-evict"] = "false".into();
+    template["metadata"]["annotations"]["karpenter.sh/do-not-disrupt"] = "true".into();
     if let Some(custom) = spec.template.clone() {
         template = manifest::merge_template(template, custom).map_err(invalid)?;
     }
@@ -222,9 +225,6 @@ pub(super) fn default_template(spec: &LoadSpec, operator_image: &str, selector: 
         }
     }
     let annotations = json!({
-        // An evicted worker leaves a gap in the load.
-        "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
-        "karpenter.sh/do-not-disrupt": "true",
         // Requests fail until the proxy of a mesh is ready. Linkerd waits by default.
         "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
         "kuma.io/wait-for-dataplane-ready": "true",

@@ -27,6 +27,7 @@ pub(crate) use soak_net::cluster::object::{ObjectClient, PatchKind, WriteMode, i
 const MISSING_KIND: &str = "the API server does not serve the kind of the object";
 
 /// Reason why there is no client for an object.
+#[expect(clippy::large_enum_variant, reason = "the caller takes it apart at once")]
 pub(crate) enum ObjectError {
     /// The step is invalid.
     Invalid(StepResult),
@@ -98,6 +99,7 @@ pub(crate) fn render_reference(ctx: &StepContext<'_>, resource: &ResourceRef) ->
 }
 
 /// State of a watched object.
+#[expect(clippy::large_enum_variant, reason = "the caller takes it apart at once")]
 pub(crate) enum WatchedObject {
     /// The object, or null if it does not exist.
     Object(Value),

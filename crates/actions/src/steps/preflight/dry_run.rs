@@ -7,6 +7,7 @@ use soak_net::cluster::error::ApiFailure;
 use soak_plan::StepResult;
 
 /// Reason why a dry run did not succeed.
+#[expect(clippy::large_enum_variant, reason = "the caller takes it apart at once")]
 pub(crate) enum DryRunError {
     /// The step depends on values or objects that exist only during the run.
     NotPossible,

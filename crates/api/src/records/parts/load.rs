@@ -67,6 +67,9 @@ pub struct RequestsRecord {
     /// Number of requests that have succeeded only because of `allowClientErrors`.
     #[serde(rename = "clientErrors", skip_serializing_if = "is_zero")]
     pub client_errors: u64,
+    /// Number of requests that have succeeded with a redirect which `expectedStatus` doesn't list.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub redirects: u64,
     /// Distribution of the latency.
     #[serde(skip_serializing_if = "Histogram::is_empty")]
     pub latency: Histogram,
@@ -78,6 +81,7 @@ impl From<&Tally> for RequestsRecord {
             figures: tally.into(),
             causes: tally.causes.clone(),
             client_errors: tally.client_errors,
+            redirects: tally.redirects,
             latency: tally.latency(),
         }
     }

@@ -32,12 +32,6 @@ impl InjectStep {
     pub const LOAD_SYMPTOM: &str = "loadSymptom";
     /// Output that is true if other programs starved the pods while a load didn't recover.
     pub const BUSY_NODE: &str = "busyNode";
-    /// Name of the output with the kinds of symptoms that the load had while a step with a repair waited for it, the latest one last.
-    pub const SYMPTOM_KINDS: &str = "symptomKinds";
-    /// Output that is true if the node had no idle time when a careful repair started.
-    pub const FULL_NODE: &str = "fullNode";
-    /// Name of the output with the [`Diagnosis`](crate::findings::Diagnosis) of a careful repair.
-    pub const DIAGNOSIS: &str = "diagnosis";
     /// Name of the output with the names of the target pods, separated by commas. It is missing if they are many.
     pub const TARGET_PODS: &str = "targetPods";
     /// Name of the output with the number of clients of a `clients` fault.

@@ -5,8 +5,6 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::spec::step::InjectStep;
-
 /// Maximum number of peers that a `network` fault reports for each target.
 pub const MAX_REPORTED_PEERS: usize = 16;
 
@@ -92,8 +90,8 @@ impl FaultFigures {
             packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills, ..
         } = *self;
         let counts = [packets, packets_delayed, packets_dropped, connections, clients, target_kills, stressor_kills];
-        let others = [("filledBytes", self.filled_bytes), (InjectStep::HUNG_CONNECTIONS, self.hung_connections)];
-        let all = Self::COUNTS.into_iter().zip(counts).chain(others);
+
+        let all = Self::COUNTS.into_iter().zip(counts).chain([("filledBytes", self.filled_bytes)]);
         all.filter_map(|(name, value)| Some((name, value?)))
     }
 

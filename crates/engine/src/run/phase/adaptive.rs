@@ -9,11 +9,10 @@ use crate::{Context, faults, verdict::checks::leaks::residues};
 use soak_api::{
     RunState,
     checkpoint::{Outcome, PhaseStatus, SectionStatus, StepState, StepStatus},
-    spec::step::InjectStep,
 };
 use soak_plan::{
     Plan,
-    run::{PhasePlan, RepairRole, StepPlan, Trouble},
+    run::{PhasePlan, RepairRole, StepPlan},
 };
 
 /// A residue needs three rises. The fourth occurrence makes up for a first one in which pools fill.
@@ -89,10 +88,10 @@ fn lacks_peers(fault: &StepPlan, plan: &PhasePlan, phase: &PhaseStatus) -> bool 
     let Some(own) = find_connections(fault) else { return false };
     plan.steps.iter().zip(&phase.steps).any(|(other, step)| {
         // Dead connections need open ones, and the other faults also act on new ones.
-        let sees_all = other.action.injection().is_some_and(|it| !Trouble::of(it).lasts_until_recovery());
+        let sees_all = other.experiment_kind().is_some_and(|kind| !kind.lasts_until_recovery());
         let has_no_peers = step.state == StepState::Succeeded
-            && step.outputs.contains_key(InjectStep::SHORTFALL)
-            && !step.outputs.contains_key(InjectStep::PEERS)
+            && step.experiment().effect.shortfall.is_some()
+            && step.experiment().effect.peers.is_none()
             && !faults::had_no_effect(step);
         has_no_peers && (other.path == fault.path || sees_all && find_connections(other).as_ref() == Some(&own))
     })

@@ -6,17 +6,14 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::adaptive::has_restart;
-use crate::{Context, loads::health::Symptom, run::step::symptom_kinds};
+use crate::{Context, loads::health::Symptom};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{AfterRepair, Outcome, OutputValue, PhaseStatus, StepState, StepStatus},
+    checkpoint::{AfterRepair, Outcome, PhaseStatus, StepState, StepStatus},
     findings::Diagnosis,
-    spec::step::InjectStep,
 };
-use soak_plan::run::{PhasePlan, RepairRole};
+use soak_plan::run::{LoadRecovery, PhasePlan, RepairRole};
 
-/// Output of the trial that says whether the pods have served normally.
-pub(in crate::run) const IS_CURED: &str = "isCured";
 /// Time before the end of a step that shows whether the node is full.
 const RECENT: TimeDelta = TimeDelta::minutes(1);
 
@@ -31,10 +28,10 @@ pub(super) fn find_skipped(plan: &PhasePlan, phase: &PhaseStatus) -> Vec<usize> 
     let mut skipped = Vec::new();
     for index in find_faults(plan) {
         let Some([fault, pause, _, _]) = phase.steps.get(index..index + 4) else { continue };
-        let is_open = Diagnosis::read(&fault.outputs) == Some(Diagnosis::Open);
+        let is_open = fault.experiment().diagnosis == Some(Diagnosis::Open);
         // The end of dead connections cures any client, and on a full node a pause frees the CPU of a starved dependency.
-        let is_dead = plan.steps[index].load_recovery.as_ref().is_some_and(|it| it.trouble.lasts_until_recovery());
-        let pause_proves_nothing = is_dead || is_set(fault, InjectStep::FULL_NODE);
+        let is_dead = plan.steps[index].load_recovery.as_ref().is_some_and(LoadRecovery::lasts_until_recovery);
+        let pause_proves_nothing = is_dead || fault.experiment().recovery.is_node_full;
         skipped.extend((!is_open || pause_proves_nothing).then_some(index + 1));
         skipped.extend((pause.state != StepState::Succeeded).then_some(index + 2));
         skipped.extend((!is_open).then_some(index + 3));
@@ -49,17 +46,15 @@ pub(crate) fn diagnose(plan: &PhasePlan, phase: &mut PhaseStatus, status: &mut R
         if fault.state != StepState::Failed || fault.reason != Reason::NotRecovered {
             continue;
         }
-        match Diagnosis::read(&fault.outputs) {
+        match fault.experiment().diagnosis {
             None if pause.state == StepState::Waiting => open(fault, status, context),
-            Some(Diagnosis::Open) if is_set(trial, IS_CURED) => {
-                fault.outputs.remove(InjectStep::DIAGNOSIS);
+            Some(Diagnosis::Open) if trial.experiment().recovery.is_cured => {
                 // A container that has restarted is a new pod in all but its name.
-                if ![&*fault, pause, trial].into_iter().any(|step| has_restart(step, status)) {
-                    Diagnosis::Overload.write(&mut fault.outputs);
-                }
+                let has_new_pod = [&*fault, pause, trial].into_iter().any(|step| has_restart(step, status));
+                fault.experiment_mut().diagnosis = (!has_new_pod).then_some(Diagnosis::Overload);
             }
             Some(Diagnosis::Open) if replacement.state == StepState::Succeeded => {
-                fault.outputs.remove(InjectStep::DIAGNOSIS);
+                fault.experiment_mut().diagnosis = None;
             }
             Some(Diagnosis::Open) if replacement.state == StepState::Failed => {
                 conclude_failure(fault, replacement, status.after_repair.get_or_insert_default(), context);
@@ -71,13 +66,11 @@ pub(crate) fn diagnose(plan: &PhasePlan, phase: &mut PhaseStatus, status: &mut R
 
 fn open(fault: &mut StepStatus, status: &RunState, context: &Context<'_>) {
     // New pods have already been just as slow.
-    if status.after_repair.is_some_and(|it| it.excuses_full_node) && is_set(fault, InjectStep::BUSY_NODE) {
+    if status.after_repair.is_some_and(|it| it.excuses_full_node) && fault.experiment().recovery.is_node_busy {
         return;
     }
-    Diagnosis::Open.write(&mut fault.outputs);
-    if was_node_full(fault.finished_at, context) {
-        fault.outputs.insert(InjectStep::FULL_NODE.into(), OutputValue::Bool(true));
-    }
+    fault.experiment_mut().diagnosis = Some(Diagnosis::Open);
+    fault.experiment_mut().recovery.is_node_full = was_node_full(fault.finished_at, context);
 }
 
 /// Judges a replacement that has failed. It has symptoms only if its new pods became ready.
@@ -87,19 +80,21 @@ fn conclude_failure(
     after: &mut AfterRepair,
     context: &Context<'_>,
 ) {
-    let symptom = symptom_kinds(fault).last().copied().filter(|kind| symptom_kinds(replacement).contains(kind));
-    let is_delay = symptom == Some(Symptom::DELAY);
-    if symptom.is_none() || !replacement.outputs.contains_key(InjectStep::LOAD_SYMPTOM) {
-        fault.outputs.remove(InjectStep::DIAGNOSIS);
-        Diagnosis::Unrepaired.write(&mut replacement.outputs);
+    let (before, after_repair) = (&fault.experiment().recovery, &replacement.experiment().recovery);
+    let symptom = before.symptom_kinds.last().filter(|kind| after_repair.symptom_kinds.contains(kind));
+    let is_delay = symptom.is_some_and(|kind| kind == Symptom::DELAY);
+    if symptom.is_none() || after_repair.symptom.is_none() {
+        fault.experiment_mut().diagnosis = None;
+        replacement.experiment_mut().diagnosis = Some(Diagnosis::Unrepaired);
         after.ends_run = true;
         return;
     }
-    Diagnosis::Outside.write(&mut fault.outputs);
-    Diagnosis::Control.write(&mut replacement.outputs);
-    let is_node_full = is_set(fault, InjectStep::FULL_NODE) || was_node_full(replacement.finished_at, context);
+    fault.experiment_mut().diagnosis = Some(Diagnosis::Outside);
+    replacement.experiment_mut().diagnosis = Some(Diagnosis::Control);
+    let is_node_full = fault.experiment().recovery.is_node_full || was_node_full(replacement.finished_at, context);
     if is_node_full {
-        fault.outputs.insert(InjectStep::BUSY_NODE.into(), OutputValue::Bool(true));
+        fault.experiment_mut().recovery.is_node_busy = true;
+        fault.outputs.extend(fault.experiment().outputs());
         after.excuses_full_node = true;
     }
     // Only a delay on a full node stays excused, so any other symptom would be blamed on the next fault.
@@ -115,8 +110,4 @@ pub(crate) fn has_left_system_broken(status: &RunState) -> bool {
 fn was_node_full(until: Option<DateTime<Utc>>, context: &Context<'_>) -> bool {
     let until = until.unwrap_or(context.now);
     context.overloads.is_node_full([until - RECENT, until].map(|at| at.timestamp_millis()).into())
-}
-
-fn is_set(step: &StepStatus, output: &str) -> bool {
-    step.outputs.get(output) == Some(&OutputValue::Bool(true))
 }

@@ -5,11 +5,15 @@ use chrono::{DateTime, Utc};
 
 use crate::{
     Context, SectionContext,
-    run::{objects, step::StepInput},
+    run::{
+        objects,
+        step::{self, StepInput},
+    },
 };
 use soak_api::{
     Reason,
     checkpoint::{OutputValue, Repetitions, StepState, StepStatus, TrackedObject},
+    findings::{Effect, ExperimentResult},
     spec::step::InjectStep,
     status::injection::FaultFigures,
 };
@@ -49,8 +53,7 @@ pub(super) fn restart(
     let mut repetitions = step.repetitions.take().unwrap_or_default();
     (repetitions.next_at, repetitions.is_adaptive) = (None, input.plan.is_adaptive);
     add(step, &mut repetitions);
-    let name = std::mem::take(&mut step.name);
-    *step = StepStatus { name, attempt: step.attempt, repetitions: Some(repetitions), ..StepStatus::default() };
+    *step = StepStatus { attempt: step.attempt, repetitions: Some(repetitions), ..step::new(input.plan) };
 }
 
 /// Replaces the result of the last repetition with that of all repetitions. A failed step keeps the times of the fault that failed.
@@ -61,6 +64,7 @@ pub(super) fn combine(step: &mut StepStatus, now: DateTime<Utc>) {
         // The end of the phase can come before the effect.
         step.outputs.remove(InjectStep::HAD_EFFECT);
         step.outputs.remove(InjectStep::SHORTFALL);
+        step.experiment.iter_mut().for_each(|it| it.effect.shortfall = None);
     }
     add(step, &mut repetitions);
     if step.state == StepState::Failed {
@@ -73,6 +77,7 @@ pub(super) fn combine(step: &mut StepStatus, now: DateTime<Utc>) {
         (step.state, step.reason, step.message) = (StepState::Succeeded, Reason::None, String::new());
     }
     (step.started_at, step.outputs) = (repetitions.started_at, repetitions.outputs);
+    step.experiment = repetitions.experiment.or(step.experiment.take());
     step.running_at = step.fault().map(|fault| fault.injected_at);
     step.finished_at.get_or_insert(now);
     step.has_started |= has_earlier_fault;
@@ -99,10 +104,13 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
         _ => None,
     };
     let sums: Vec<_> = FaultFigures::COUNTS.iter().filter_map(sum).collect();
-    let earlier = outputs.get(InjectStep::LOAD_RECOVERY).and_then(OutputValue::as_number);
-    let slowest = earlier.into_iter().chain(number(InjectStep::LOAD_RECOVERY)).reduce(f64::max);
-    let slowest = slowest.map(|seconds| (InjectStep::LOAD_RECOVERY.to_owned(), OutputValue::Number(seconds)));
-    outputs.extend(step.outputs.clone().into_iter().chain(sums).chain(slowest));
+    outputs.extend(step.outputs.clone().into_iter().chain(sums));
+    if let Some(new) = step.experiment.as_deref() {
+        let combined =
+            repetitions.experiment.take().map_or_else(|| new.clone(), |earlier| merge(*earlier, new.clone()));
+        outputs.extend(combined.outputs());
+        repetitions.experiment = Some(combined.into());
+    }
     outputs.insert(InjectStep::INJECTIONS.into(), OutputValue::Integer(count + 1));
     outputs.insert(InjectStep::INJECTED_AT.into(), OutputValue::Text(first.to_rfc3339()));
     outputs.insert(InjectStep::ACTIVE_SECONDS.into(), OutputValue::Number(active));
@@ -112,4 +120,20 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
     if let Some(recovery) = outputs.get_mut(InjectStep::TIME_TO_RECOVER) {
         *recovery = OutputValue::Number(repetitions.longest_seconds);
     }
+}
+
+/// Returns the result of two faults of one step. An uncertainty remains only if neither has a result.
+fn merge(earlier: ExperimentResult, mut new: ExperimentResult) -> ExperimentResult {
+    new.recovery.seconds = earlier.recovery.seconds.into_iter().chain(new.recovery.seconds).reduce(f64::max);
+    new.effect = Effect {
+        peers: new.effect.peers.or(earlier.effect.peers),
+        shortfall: new.effect.shortfall.or(earlier.effect.shortfall),
+        hung_connections: new.effect.hung_connections.or(earlier.effect.hung_connections),
+        unready_at: new.effect.unready_at,
+        outage: new.effect.outage.or(earlier.effect.outage),
+    };
+    if new.dependencies.is_empty() {
+        new.dependencies = earlier.dependencies;
+    }
+    ExperimentResult { uncertainty: earlier.uncertainty.and(new.uncertainty), ..new }
 }

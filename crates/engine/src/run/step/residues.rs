@@ -39,7 +39,11 @@ pub(super) fn complete(
     let is_behind =
         monitors.clone().any(|it| it.is_none()) || containers.clone().any(|it| lacks_reading(it, recovered_at));
     if is_behind && !context.has_reached(recovered_at + TIMEOUT) {
-        for name in [InjectStep::INJECTED_AT, InjectStep::RECOVERED_AT, InjectStep::LOAD_RECOVERY] {
+        if let Some(experiment) = &result.experiment {
+            let own = step.experiment_mut();
+            (own.recovery.seconds, own.uncertainty) = (experiment.recovery.seconds, experiment.uncertainty.clone());
+        }
+        for name in [InjectStep::INJECTED_AT, InjectStep::RECOVERED_AT] {
             step.outputs.extend(result.outputs.remove_entry(name));
         }
         step.running_at = step.running_at.or(result.running_at);

@@ -64,7 +64,8 @@ pub(super) fn finish_attempt(
 ) {
     let StepResult {
         failure,
-        outputs,
+        mut outputs,
+        experiment,
         has_unread_outputs,
         mentions,
         exit_code,
@@ -75,6 +76,11 @@ pub(super) fn finish_attempt(
         failed_pods,
         skipped: _,
     } = result;
+    if let Some(mut experiment) = experiment {
+        (experiment.kind, experiment.before) = (input.plan.experiment_kind(), step.experiment().before);
+        outputs.extend(experiment.outputs());
+        step.experiment = Some(experiment);
+    }
     step.failed_pods = failed_pods;
     for failure in step.failed_pods.iter_mut().flat_map(|pods| &mut pods.failures) {
         failure.message = text::cut(&failure.message, text::MESSAGE);

@@ -2,8 +2,8 @@
 
 use chrono::TimeDelta;
 
-use crate::{Context, run::phase::repair::IS_CURED};
-use soak_api::checkpoint::{OutputValue, StepStatus};
+use crate::Context;
+use soak_api::checkpoint::StepStatus;
 use soak_plan::{StepObservation, StepResult};
 
 /// Time within which the load must be healthy, in which new connections open and pods get ready.
@@ -32,6 +32,6 @@ pub(super) fn judge(
         _ => return None,
     };
     let mut result = StepResult::succeeded();
-    result.outputs.insert(IS_CURED.into(), OutputValue::Bool(is_cured));
+    result.experiment_mut().recovery.is_cured = is_cured;
     Some(result)
 }

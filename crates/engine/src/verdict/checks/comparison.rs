@@ -49,10 +49,13 @@ pub(super) fn evaluate(
         Outcome::Failed => sentence.describe_change(),
         Outcome::Inconclusive if own > values[0] && values.last() >= Some(&own) => {
             let subject = if sentence.name_versions().is_some() { "the old version" } else { "the system" };
-            format!("{}; {subject} hasn't recovered after that phase", sentence.describe_values())
+            format!("{}; {subject} hasn't recovered after that period", sentence.describe_values())
         }
         Outcome::Inconclusive => {
-            format!("{}; the other phases differ too much to decide, so measure for longer", sentence.describe_values())
+            format!(
+                "{}; the other periods differ too much to decide, so measure for longer",
+                sentence.describe_values()
+            )
         }
         Outcome::Succeeded => {
             format!(
@@ -92,7 +95,7 @@ impl Sentence<'_> {
             self.others.iter().map(|it| format!("{} in {}", self.format(it.value), it.phase)).collect();
         let (title, metric) = (self.check.statistic.title(), &self.check.metric.name);
         let (own, phase) = (self.format(self.own), &self.comparison.phase);
-        format!("{title} of {metric} is {own} in the phase {phase}, against {}", others.join(" and "))
+        format!("{title} of {metric} is {own} in the period {phase}, against {}", others.join(" and "))
     }
 
     /// Returns a text such as `version 1.43 needs 31 % more CPU per request than 1.42 (2.1 ms against 1.6 ms)`.
@@ -118,7 +121,7 @@ impl Sentence<'_> {
         };
         let (subject, other) = self.name_versions().unwrap_or_else(|| {
             let others: Vec<&str> = self.others.iter().map(|it| it.phase.as_str()).collect();
-            (format!("the phase {}", self.comparison.phase), others.join(" and "))
+            (format!("the period {}", self.comparison.phase), others.join(" and "))
         });
         let function = self.find_function().map_or_default(|it| format!(", mostly in {}", it.site()));
         format!(

@@ -31,7 +31,8 @@ use collect::{CheckSamples, Presence};
 use soak_api::{
     RunState,
     checkpoint::{
-        CheckResult, CheckStatus, ChecksState, Evidence, LoadResults, Outcome, ProvisionalSamples, SectionStatus,
+        CheckResult, CheckStatus, ChecksState, Evidence, FailedRequests, LoadResults, Outcome, ProvisionalSamples,
+        SectionStatus,
     },
     records::MetricValues,
     spec::criteria::Statistic,
@@ -40,7 +41,7 @@ use soak_api::{
 use soak_plan::{
     Plan,
     monitor::RESTARTS,
-    run::{CheckPlan, CoveragePlan, MetricSource, scope},
+    run::{CheckPlan, CoveragePlan, LoadFigure, MetricSource, scope},
 };
 
 /// Adds the measurements of a finished cycle.
@@ -107,13 +108,49 @@ pub(crate) fn add_recent(
     context: &mut Context<'_>,
 ) {
     timed::add_recent(plan, counted, status, context);
-    bad_seconds::add_recent(plan, counted, status, context);
+    let has_settled = bad_seconds::add_recent(plan, counted, status, context);
     for (counted, at) in counted.iter().filter_map(|it| Some((it, it.until?))) {
         add_load(plan, counted.load, &counted.results, at, status);
     }
     if counted.iter().any(|it| it.is_last) && status.termination.is_some() && status.cycles.completed > 0 {
         update_results(plan, status, context);
+    } else if has_settled && status.test_plan.is_some() && status.termination.is_none() {
+        update_bad_requests(plan, status, context);
     }
+}
+
+/// Evaluates the checks of a test whose requests have failed or were slow. Its only cycle is long, and the user waits for each part.
+fn update_bad_requests(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    let Some(mut state) = status.checks.take() else { return };
+    for check in &plan.criteria.checks {
+        if !state.bad_seconds.contains_key(&check.name) {
+            continue;
+        }
+        let result = judge(plan, check, &state, status, context);
+        state.bad_seconds.entry(check.name.clone()).or_default().is_proven |=
+            result.status.outcome == Outcome::Failed && result.evidence.is_certain();
+        match state.results.iter_mut().find(|known| known.status.name == check.name) {
+            Some(known) => *known = result,
+            None => state.results.push(result),
+        }
+    }
+    status.checks = Some(state);
+}
+
+/// Evaluates a check that compares no phases.
+fn judge(plan: &Plan, check: &CheckPlan, state: &ChecksState, status: &RunState, context: &Context<'_>) -> CheckResult {
+    let mut result =
+        release::expiry::excuse(plan, check, status, evaluate::evaluate(plan, check, state, status, context));
+    // A check of the whole time keeps no separate samples, but each part of a test must know its failed requests.
+    if let MetricSource::Load { load, request: None, figure: LoadFigure::Outcomes } = &check.metric.source
+        && let Some(load) = status
+            .load(load)
+            .filter(|_| status.test_plan.is_some() && !check.is_timed() && result.status.outcome == Outcome::Failed)
+    {
+        result.evidence.failed_requests =
+            FailedRequests { by_cause: load.totals.total().causes, by_phase: load.totals.failures_by_phase.clone() };
+    }
+    bad_seconds::excuse(disturbance::excuse(check, result, status.signals()), state, status, context)
 }
 
 /// Adds the results that a load has had until a time. A cycle can take hours, so drifts and intervals need more samples than one per cycle.
@@ -189,8 +226,7 @@ pub(crate) fn update_results(plan: &Plan, status: &mut RunState, context: &Conte
         if let Some(comparison) = &check.comparison {
             return release.qualify(comparison::evaluate(check, comparison, status, measure));
         }
-        let result = release::expiry::excuse(plan, check, status, measure(check));
-        bad_seconds::excuse(disturbance::excuse(check, result, status.signals()), &state, &context.overloads)
+        judge(plan, check, &state, status, context)
     });
     let coverage = plan.criteria.coverage.iter().map(|it| evaluate_coverage(it, &state, status.cycles.completed));
     let leaks = leaks::evaluate(plan, status, context.observations, context.now);

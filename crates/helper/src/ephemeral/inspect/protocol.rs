@@ -92,7 +92,7 @@ pub enum Collections {
 impl Collections {
     /// Returns the value for a program that has opened nothing on a signal.
     pub fn after_failed(signal: &str) -> Self {
-        Self::Denied(format!("the program handles {signal} itself; set forceCollections: false"))
+        Self::Denied(format!("the program handles {signal} itself, so forbid signals"))
     }
 }
 

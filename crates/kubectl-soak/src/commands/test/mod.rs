@@ -59,13 +59,9 @@ pub(super) struct Options {
 }
 
 pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Options { workload, mut shape, consent, timeout, report, verbose } = options;
-    let mut prepared = preparation::prepare(cluster, &workload, &shape).await?;
-    if let (None, Some(shorter)) = (shape.options.duration, preparation::shorten(&prepared.plan, timeout)) {
-        shape.options.duration = Some(shorter);
-        prepared = preparation::prepare(cluster, &workload, &shape).await?;
-    }
-    let Prepared { plan, objects } = prepared;
+    let Options { workload, shape, consent, timeout, report, verbose } = options;
+    let Prepared { plan, objects } = preparation::prepare(cluster, &workload, &shape).await?;
+    preparation::check_timeout(&plan, timeout)?;
     if let Some(label) = &plan.required_label {
         consent::check_label(cluster, label).await?;
     }

@@ -25,8 +25,6 @@ use soak_api::{
 const PLANNING_TIME: Duration = Duration::from_secs(75);
 /// Time after which the operator deletes a run that has only served to get the plan, if this command can't.
 const PLAN_TTL: &str = "5m";
-/// Time by which the test of a healthy service can exceed its plan, because it repeats faults or waits for timeouts.
-const OVERTIME: Duration = Duration::from_mins(5);
 
 pub(super) struct Prepared<'a> {
     pub(super) plan: TestPlan,
@@ -41,7 +39,9 @@ pub(super) async fn prepare<'a>(
     let suffix: String = std::iter::repeat_with(|| fastrand::digit(36)).take(5).collect();
     let form = ShortForm::read(cluster, workload, shape, Source::Copy).await?;
     doctor::check_before_start(cluster).await?;
-    let start = Start { cluster, workload, form, has_account: rbac::has_test_account(cluster).await };
+    let script = shape.k6.as_ref().or(shape.locust.as_ref()).map(|path| path.display().to_string());
+    let file = script.or_else(|| shape.openapi.clone());
+    let start = Start { cluster, workload, form, file, has_account: rbac::has_test_account(cluster).await };
     let name = soak_generator::short_name(&workload.name, Some(&suffix));
     let preview = start.objects(&format!("{name}-plan"), None).await?;
     preview.check().await?;
@@ -53,10 +53,15 @@ pub(super) async fn prepare<'a>(
     Ok(Prepared { plan, objects })
 }
 
-/// Returns the duration of a test without its outages, if a timeout has no room for them.
-pub(super) fn shorten(plan: &TestPlan, timeout: Option<soak_api::Duration>) -> Option<soak_api::Duration> {
-    let [duration, outages, timeout] = [plan.duration?, plan.outage_time?, timeout?].map(soak_api::Duration::as_std);
-    (timeout < duration + OVERTIME).then(|| soak_api::Duration::from_secs(duration.saturating_sub(outages).as_secs()))
+/// Refuses a timeout that would abort even the test of a healthy service.
+pub(super) fn check_timeout(plan: &TestPlan, timeout: Option<soak_api::Duration>) -> Result<(), CliError> {
+    match plan.duration.zip(timeout) {
+        Some((duration, timeout)) if timeout.as_std() < duration.as_std() => Err(CliError::InvalidWorkload(format!(
+            "--timeout: must be at least {}m, because the test takes that long; a test with fewer faults is shorter, as with --faults all,-outage",
+            duration.as_std().as_secs().div_ceil(60)
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Data that the dry run and the test share.
@@ -64,6 +69,8 @@ struct Start<'a, 'b> {
     cluster: &'a Cluster,
     workload: &'b WorkloadRef,
     form: ShortForm,
+    /// Path of the script or the OpenAPI spec, as the user has written it.
+    file: Option<String>,
     has_account: bool,
 }
 
@@ -87,6 +94,9 @@ impl<'a> Start<'a, '_> {
         }
         let mut run = json!({"apiVersion": format!("{GROUP}/{VERSION}"), "kind": "SoakRun", "metadata": metadata(name), "spec": spec});
         run["metadata"]["annotations"][label::TEST_COMMAND] = command_line(namespace).into();
+        if let Some(file) = &self.file {
+            run["metadata"]["annotations"][label::TEST_FILE] = file.as_str().into();
+        }
         manifests.push(run);
         Ok(Objects::new(self.cluster, self.workload.owner(), manifests))
     }

@@ -168,7 +168,9 @@ pub(super) fn describe_activity(status: &RunState, now: DateTime<Utc>) -> String
     let phases = status.current_section.iter().flat_map(|section| &section.phases);
     let mut steps = phases.flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));
     let active = steps.rfind(|(_, step)| step.started_at.is_some() && step.state != StepState::Skipped);
-    let name = active.map_or("start", |(phase, step)| parts::name_of_step(&phase.name, &step.name));
+    let name = active
+        .zip(status.test_plan.as_ref())
+        .map_or("start", |((phase, step), plan)| plan.part_of_step(&phase.name, &step.name).name());
     let planned = status.test_plan.as_ref().and_then(|plan| plan.duration).zip(status.started_at);
     let left = match planned.map(|(duration, started_at)| (started_at + duration.as_chrono() - now).as_seconds_f64()) {
         None => String::new(),

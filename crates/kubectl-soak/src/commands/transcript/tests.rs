@@ -7,14 +7,19 @@ use serde_json::{Value, json};
 
 use super::*;
 
-const FIXTURES: [&str; 6] = ["success", "two-findings", "no-dependencies", "gate", "inconclusive", "interrupt"];
+const FIXTURES: [&str; 7] =
+    ["default", "success", "two-findings", "no-dependencies", "gate", "inconclusive", "interrupt"];
 
 fn path(file: &str) -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("src/commands/transcript/fixtures").join(file)
 }
 
+fn load(name: &str) -> Value {
+    serde_json::from_slice(&fs::read(path(&format!("{name}.json"))).unwrap()).unwrap()
+}
+
 fn read(name: &str) -> RunRecords {
-    let mut stored: Value = serde_json::from_slice(&fs::read(path(&format!("{name}.json"))).unwrap()).unwrap();
+    let mut stored = load(name);
     let [setup, cycles, summary] = ["setup", "cycles", "summary"].map(|field| stored[field].take());
     RunRecords {
         setup: serde_json::from_value(setup).unwrap(),
@@ -35,13 +40,47 @@ fn transcript(records: &RunRecords) -> Vec<String> {
 
 #[test]
 fn transcripts_equal_their_snapshots() {
-    for name in FIXTURES {
-        let (text, file) = (transcript(&read(name)).join("\n") + "\n", path(&format!("{name}.txt")));
-        if env::var_os("SOAK_TEST_UPDATE").is_some() {
-            fs::write(&file, &text).unwrap();
-        }
-        assert!(text == fs::read_to_string(file).unwrap(), "{name}:\n{text}");
+    for name in FIXTURES.into_iter().filter(|name| *name != "default") {
+        compare_with_snapshot(name, &transcript(&read(name)));
     }
+}
+
+fn compare_with_snapshot(name: &str, lines: &[String]) {
+    let (text, file) = (lines.join("\n") + "\n", path(&format!("{name}.txt")));
+    if env::var_os("SOAK_TEST_UPDATE").is_some() {
+        fs::write(&file, &text).unwrap();
+    }
+    assert!(text == fs::read_to_string(file).unwrap(), "{name}:\n{text}");
+}
+
+/// The other fixtures are from earlier releases. If this one no longer has the generated steps, record the default test again.
+#[test]
+fn default_test_equals_its_snapshot_from_generated_spec_to_last_line() {
+    use soak_api::{
+        advice::Author,
+        spec::test::{TestOptions, WorkloadKind},
+    };
+    use soak_generator::{Setting, Soak, Workload};
+    let (stored, mut records) = (load("default"), read("default"));
+    let deployment: k8s_openapi::api::apps::v1::Deployment =
+        serde_json::from_value(stored["deployment"].clone()).unwrap();
+    let services = vec![serde_json::from_value(stored["service"].clone()).unwrap()];
+    let workload = Workload { services, ..Workload::new(WorkloadKind::Deployment, "app", "shop", deployment.into()) };
+    let options = TestOptions { paths: vec!["/items/1".into()], ..TestOptions::default() };
+    let Soak { spec, mut plan, .. } =
+        Soak::new(&workload, &options, &Setting { author: Author::Command, ..Setting::default() }).unwrap();
+
+    let phases = soak_plan::Plan::parse(&spec).unwrap().phases;
+    let generated = phases.iter().flat_map(|phase| phase.steps.iter().map(|step| (&phase.name, &step.path)));
+    let recorded =
+        records.cycles[0].phases.iter().flat_map(|phase| phase.steps.iter().map(|step| (&phase.name, &step.name)));
+    assert_eq!(Vec::from_iter(generated), Vec::from_iter(recorded));
+
+    let consent = soak_generator::describe_plan(&plan);
+    let own = &mut records.summary.as_mut().unwrap().test;
+    plan.command = own.take().unwrap().command;
+    *own = Some(plan.into());
+    compare_with_snapshot("default", &[consent, transcript(&records)].concat());
 }
 
 #[test]
@@ -119,7 +158,8 @@ fn part_with_warning_is_not_ok() {
 #[test]
 fn outage_that_would_repeat_finding_of_reset_names_that_reason() {
     let mut records = read("success");
-    records.summary.as_mut().unwrap().test.as_mut().unwrap().faults.push("outage".into());
+    records.summary.as_mut().unwrap().test.as_mut().unwrap().parts =
+        soak_api::stored::parts_of_names(&["reset".into(), "outage".into()]);
     let skipped = |records: &RunRecords| transcript(records).into_iter().find(|line| line.contains("1 fault")).unwrap();
     assert!(skipped(&records).ends_with("the test ended before: outage"));
     let steps = records.cycles.iter_mut().flat_map(|cycle| &mut cycle.phases).flat_map(|phase| &mut phase.steps);
@@ -150,20 +190,23 @@ fn part_that_lost_requests_on_busy_node_is_not_ok() {
     let gap = Finding { kind: soak_api::findings::FindingKind::BusyNode, ..Finding::default() };
     let records = read("success");
     let all = parts::find(&summary, &records.sections().collect::<Vec<_>>(), &[gap]);
-    assert_eq!((all[0].mark, &*all[0].result), (Mark::Unclear, "lost 7 requests on an overloaded node"));
+    assert_eq!((all[0].mark, &*all[0].result), (Mark::Unclear, "lost 7 requests, and the cause is unknown"));
 }
 
-/// Returns the status of a test whose restart has ended.
-fn after_restart(lost_requests: u64) -> RunState {
+/// Returns the status of a test whose steady load has ended.
+fn after_steady_load(lost_requests: u64) -> RunState {
     let at = DateTime::<Utc>::UNIX_EPOCH;
-    let step = json!({"name": "restart", "state": "Succeeded", "startedAt": at, "finishedAt": at});
-    let phase = json!({"name": "restart", "attempt": 1, "firstStartedAt": at, "startedAt": at, "finishedAt": at, "steps": [step]});
+    let step = json!({"name": "serve", "state": "Succeeded", "startedAt": at, "finishedAt": at});
+    let phase = json!({"name": "serve", "attempt": 1, "firstStartedAt": at, "startedAt": at, "finishedAt": at, "steps": [step]});
     let section = json!({"section": "Cycle", "cycle": 1, "startedAt": at, "deadline": at, "phases": [phase]});
     let mut load = soak_api::checkpoint::LoadStatus::default();
-    load.totals.failures_by_phase.insert("restart".into(), lost_requests);
+    load.totals.failures_by_phase.insert("serve".into(), lost_requests);
     RunState {
         phase: RunPhase::Running,
-        test_plan: Some(Box::default()),
+        test_plan: Some(Box::new(soak_api::status::test_plan::TestPlan {
+            parts: soak_api::stored::parts_of_names(&[]),
+            ..Default::default()
+        })),
         current_section: serde_json::from_value(section).unwrap(),
         loads: vec![load],
         ..RunState::default()
@@ -179,13 +222,13 @@ fn follow(status: &RunState, has_progress_line: bool) -> Vec<(i64, String)> {
 
 #[test]
 fn part_is_ok_once_and_only_if_no_finding_can_come_from_it() {
-    let line = "  ok       restart             new pods were ready in 1 s, and no request failed";
-    assert_eq!(follow(&after_restart(0), true), [(12, line.to_owned())]);
-    assert_eq!(follow(&after_restart(25), true), []);
+    let line = "  ok       steady load         no request failed in 1 s";
+    assert_eq!(follow(&after_steady_load(0), true), [(12, line.to_owned())]);
+    assert_eq!(follow(&after_steady_load(25), true), []);
 }
 
 #[test]
 fn log_gets_one_line_every_two_minutes() {
-    let seconds: Vec<i64> = follow(&after_restart(25), false).into_iter().map(|(second, _)| second).collect();
+    let seconds: Vec<i64> = follow(&after_steady_load(25), false).into_iter().map(|(second, _)| second).collect();
     assert_eq!(seconds, [115, 230, 345, 460, 575]);
 }

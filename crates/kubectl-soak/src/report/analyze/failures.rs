@@ -16,7 +16,6 @@ use soak_api::{
     records::{ArtifactRecord, CycleRecord, StepRecord},
     text,
 };
-use soak_findings::parts::is_spare_outage;
 
 /// Maximum number of cycles that a group lists.
 const MAX_CYCLES: usize = 50;
@@ -236,7 +235,7 @@ pub(crate) fn find_missing_faults(run: &RunRecords) -> Vec<MissingFault> {
     let mut faults: BTreeMap<(&str, &str), Option<MissingFault>> = BTreeMap::new();
     for record in run.sections() {
         for phase in &record.phases {
-            let is_expected = |step: &&StepRecord| !step.deselected && !is_spare_outage(&phase.name, step);
+            let is_expected = |step: &&StepRecord| !step.deselected && !step.is_spare();
             for step in phase.steps.iter().filter(|step| step.kind.as_deref() == Some("inject")).filter(is_expected) {
                 let new = || {
                     Some(MissingFault { phase: phase.name.clone(), step: step.name.clone(), ..MissingFault::default() })

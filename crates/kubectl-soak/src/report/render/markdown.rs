@@ -130,11 +130,14 @@ fn add_findings<'a>(out: &mut String, title: &str, all: impl Iterator<Item = &'a
         return;
     }
     add_line(out, format_args!("### {title}\n"));
-    for Finding { id, kind, message, details, fix, skip, .. } in all.iter().take(MAX_FINDINGS) {
+    for Finding { id, kind, message, details, fix, skip, repeat, .. } in all.iter().take(MAX_FINDINGS) {
         add_line(out, format_args!("1. {} `{}`", escape(&sentence(message)), escape_code(id)));
         let advice = [format!("Fix: {fix}")].into_iter().chain(skip.iter().map(|skip| format!("Allow: {skip}")));
         for line in details.iter().take(2).map(|detail| sentence(detail)).chain(advice) {
             add_line(out, format_args!("   - {}", escape(&line)));
+        }
+        if let Some(command) = repeat {
+            add_line(out, format_args!("   - Repeat: `{}`", escape_code(command)));
         }
         if let Some(command) = soak_findings::words::explain_command(*kind) {
             add_line(out, format_args!("   - More: `{command}`"));

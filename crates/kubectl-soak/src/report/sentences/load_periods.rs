@@ -6,6 +6,7 @@ use crate::report::{
     document::{BadPeriod, Decay, LoadReport, Report},
     records::RunRecords,
 };
+use soak_api::status::test_plan::TestPlan;
 use soak_api::{MetricName, RequestFigure, checkpoint::Outcome, spec::criteria::Statistic};
 use soak_findings::{circumstances, words};
 
@@ -25,8 +26,12 @@ pub(crate) fn notes(report: &Report, run: &RunRecords) -> Vec<String> {
         {
             let subject = format!("The {} of the load {name}", label(period.statistic));
             let description = describe_period(&subject, period, "s", find_fault(run, period.time));
-            let collection =
-                circumstances::collection(&run.sections().collect::<Vec<_>>(), &[period.time], period.worst / 2.0);
+            let collection = circumstances::collection(
+                &run.sections().collect::<Vec<_>>(),
+                &[period.time],
+                period.worst / 2.0,
+                TestPlan::author(run.test_plan()),
+            );
             found.push(collection.map(|clause| words::extend(&description, &clause)).unwrap_or(description));
         }
         // The faults have their own counts of failed requests.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::report::document::{MissingFault, Report};
 use soak_api::findings::{Finding, FindingKind};
-use soak_findings::{REPEAT, words};
+use soak_findings::{repeat_without_cause, words};
 
 /// Adds the causes to the gap that the operator has written, or else adds one.
 pub(super) fn add(report: &mut Report) {
@@ -14,7 +14,14 @@ pub(super) fn add(report: &mut Report) {
         gap.details.extend(clauses);
     } else if let Some(message) = clauses.next() {
         let ([id, _], kind) = (ids, FindingKind::NotTested);
-        let gap = Finding { id, kind, message, details: clauses.collect(), fix: REPEAT.into(), ..Finding::default() };
+        let gap = Finding {
+            id,
+            kind,
+            message,
+            details: clauses.collect(),
+            fix: repeat_without_cause().word(soak_api::advice::Author::Run),
+            ..Finding::default()
+        };
         report.findings.push(gap);
     }
 }

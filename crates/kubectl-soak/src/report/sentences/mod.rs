@@ -45,8 +45,14 @@ fn summary(run: &RunRecords) -> Cow<'_, SummaryRecord> {
 /// Adds the findings, the summary and the first sentence to a report.
 pub(super) fn add(report: &mut Report, run: &RunRecords) {
     report.findings = findings(run);
-    report.summary = verdict::describe_statistics(&report.cycles, report.success_rate, &report.checks);
+
     let (summary, sections) = (summary(run), run.sections().collect::<Vec<_>>());
+    // The cycles of a test say nothing about its verdict.
+    report.summary = if summary.test.is_some() {
+        words::sentence(&verdict::tally(&summary, &report.findings))
+    } else {
+        verdict::describe_statistics(&report.cycles, report.success_rate, &report.checks)
+    };
     report.warnings.clone_from(&summary.warnings);
     report.cause = headline(&summary, &sections, &report.findings);
     report.findings.extend(soak_findings::find_missing_parts(&summary, &sections));

@@ -7,10 +7,7 @@ use serde_json::{Value, json};
 
 use super::{RepairRole, StepPlan};
 use crate::{PlanError, run::Plan};
-use soak_api::{
-    Duration,
-    spec::fault::{ClientBehavior, ConnectionFault},
-};
+use soak_api::{Duration, findings::ExperimentKind};
 
 /// Common circuit breakers stay open for a minute.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(90);
@@ -22,36 +19,9 @@ const JUDGMENT_SECONDS: u64 = 60;
 pub struct LoadRecovery {
     pub load: String,
     pub timeout: Duration,
-    pub trouble: Trouble,
+    pub kind: Option<ExperimentKind>,
     /// Whether the run also examines what the service does during the fault.
     pub is_examined: bool,
-}
-
-/// Kind of a fault, as far as the recovery depends on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
-    Connections(ConnectionFault),
-    OtherNetwork,
-    Clients(ClientBehavior),
-    Other,
-}
-
-impl Trouble {
-    /// Returns the kind of the fault in the template of a step.
-    pub fn of(template: &Value) -> Self {
-        if let Ok(fault) = ConnectionFault::deserialize(&template["network"]["connections"]) {
-            return Self::Connections(fault);
-        }
-        if template["network"].is_object() {
-            return Self::OtherNetwork;
-        }
-        ClientBehavior::deserialize(&template["clients"]["behavior"]).map_or(Self::Other, Self::Clients)
-    }
-
-    /// Returns whether the load must recover while the fault lasts. The fault then ends.
-    pub const fn lasts_until_recovery(self) -> bool {
-        matches!(self, Self::Connections(ConnectionFault::Dead))
-    }
 }
 
 impl LoadRecovery {
@@ -64,19 +34,24 @@ impl LoadRecovery {
                 "must be a duration such as 90s, because the run waits for a load",
             )
         })?;
-        let (trouble, is_examined) = (Trouble::of(template), template["recovery"]["examine"] == true);
-        if is_examined && !matches!(trouble, Trouble::Connections(ConnectionFault::Reset | ConnectionFault::Dead)) {
+        let (kind, is_examined) = (ExperimentKind::of(template), template["recovery"]["examine"] == true);
+        if is_examined && !matches!(kind, Some(ExperimentKind::Outage | ExperimentKind::DeadConnections)) {
             return Err(PlanError::new(
                 format!("{path}.recovery.examine"),
                 "requires network.connections: Reset or Dead",
             ));
         }
-        Ok(Some(Self { load: load.into(), timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), trouble, is_examined }))
+        Ok(Some(Self { load: load.into(), timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), kind, is_examined }))
     }
 
     /// Returns whether the fault is the outage of a dependency, during which the run examines the service.
     pub const fn is_outage(&self) -> bool {
-        self.is_examined && matches!(self.trouble, Trouble::Connections(ConnectionFault::Reset))
+        matches!(self.kind, Some(ExperimentKind::Outage))
+    }
+
+    /// Returns whether the load must recover while the fault lasts.
+    pub fn lasts_until_recovery(&self) -> bool {
+        self.kind.is_some_and(ExperimentKind::lasts_until_recovery)
     }
 
     /// Returns whether an active fault counts as not ready. Dead connections last until each target is ready, and an outage notes when none is.
@@ -94,7 +69,7 @@ impl LoadRecovery {
         if recovery.keys().all(|field| field == "timeout") {
             spec.remove("recovery");
         }
-        if this.trouble.lasts_until_recovery() {
+        if this.lasts_until_recovery() {
             let longest = Duration::from_secs(this.timeout.as_std().as_secs().saturating_add(JUDGMENT_SECONDS));
             spec.entry("duration").or_insert_with(|| json!(longest));
         }
@@ -136,8 +111,7 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
         if step.repair == Some(RepairRole::Replacement) {
-            step.load_recovery =
-                of_fault.take().map(|it| LoadRecovery { trouble: Trouble::Other, is_examined: false, ..it });
+            step.load_recovery = of_fault.take().map(|it| LoadRecovery { kind: None, is_examined: false, ..it });
         }
         of_fault.clone_from(&step.load_recovery);
         if let Some(recovery) = &step.load_recovery {
@@ -151,6 +125,11 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
 }
 
 impl StepPlan {
+    /// Returns the kind of the experiment of an `inject` step. The replacement of a repair has no kind.
+    pub fn experiment_kind(&self) -> Option<ExperimentKind> {
+        self.action.injection().filter(|_| self.repair != Some(RepairRole::Replacement)).and_then(ExperimentKind::of)
+    }
+
     fn template_path(&self) -> String {
         format!("{}{}.template", self.field, if self.timing.is_some() { "" } else { ".inject" })
     }
@@ -161,5 +140,12 @@ impl Plan {
     pub fn awaits_recovery_of(&self, load: &str) -> bool {
         let mut steps = self.setup.iter().chain(&self.phases).chain(&self.cleanup).flat_map(|phase| &phase.steps);
         steps.any(|step| step.load_recovery.as_ref().is_some_and(|it| it.load == load))
+    }
+
+    /// Returns whether a monitor notices what others change.
+    pub fn watches_changes(&self) -> bool {
+        self.monitors
+            .iter()
+            .any(|monitor| matches!(&monitor.source, crate::monitor::Source::PodHealth(it) if it.watch_changes))
     }
 }

@@ -8,7 +8,7 @@ mod repairs;
 pub(super) mod step;
 pub(super) mod timeouts;
 
-pub use fault_loads::{LoadRecovery, Trouble, clients_faults};
+pub use fault_loads::{LoadRecovery, clients_faults};
 pub use for_each::StepItem;
 pub use phase::{PhasePlan, StepGroup};
 pub use repairs::RepairRole;

@@ -59,6 +59,6 @@ fn describe_scaling(Versions { phases, .. }: &Versions) -> Option<String> {
     let fewest = phases.values().map(|pods| pods.fewest).min()?;
     let most = phases.values().map(|pods| pods.most).max()?;
     (100 * most.saturating_sub(fewest) > MAX_SCALING * most).then(|| {
-        format!("the phases aren't comparable, because they had {fewest} to {most} pods; hold that number constant, for example by pausing the autoscaler")
+        format!("the periods aren't comparable, because they had {fewest} to {most} pods; hold that number constant, for example by pausing the autoscaler")
     })
 }

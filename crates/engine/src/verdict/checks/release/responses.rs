@@ -126,7 +126,7 @@ pub(super) fn evaluate(
     regressions.sort_by_key(|(_, change)| is_latency(change));
     let breaks_responses = regressions.first().is_some_and(|(_, change)| !is_latency(change));
     let (new, old) =
-        names.unwrap_or_else(|| (format!("the phase {}", release.phase), release.old_phases.join(" and ")));
+        names.unwrap_or_else(|| (format!("the period {}", release.phase), release.old_phases.join(" and ")));
     let (outcome, message) = if !regressions.is_empty() {
         let changes = describe_all(regressions);
         let verb = if breaks_responses { "responds differently" } else { "is slower" };
@@ -170,7 +170,7 @@ fn find_obstacle(rows: &[Row], proofs: usize) -> Option<String> {
     if let Some((row, undecided)) = rows.iter().find_map(|row| Some((row, row.comparison.undecided.as_ref()?))) {
         let cause = match undecided {
             Change::Latency { old, new, .. } if old.last() <= old.first() || old.last() < Some(&(new / 2.0)) => {
-                "the phases of the old version differ too much to decide, so measure for longer"
+                "the periods of the old version differ too much to decide, so measure for longer"
             }
             _ => "the old version hasn't recovered after the rollback",
         };

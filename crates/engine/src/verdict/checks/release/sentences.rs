@@ -71,7 +71,7 @@ pub(super) fn describe_gap(gap: Gap) -> String {
     match gap {
         Gap::FailsWithBoth => "errors with both versions".into(),
         Gap::Drifts => "a status that changed without the release".into(),
-        Gap::FewRequests => format!("fewer than {MIN_REQUESTS} requests in a phase"),
+        Gap::FewRequests => format!("fewer than {MIN_REQUESTS} requests in a period"),
         Gap::FewBodies => "too few bodies to compare their shapes".into(),
     }
 }

@@ -118,7 +118,7 @@ fn find_conflict(
             return None;
         }
         let comparison = if is_same_version { "unlike" } else { "as" };
-        Some(format!("pod {pod} runs {image} in the phase {phase}, {comparison} in the phase {other}, so the run doesn't compare the release with one old version"))
+        Some(format!("pod {pod} runs {image} in the period {phase}, {comparison} in the period {other}, so the run doesn't compare the release with one old version"))
     })
 }
 
@@ -155,13 +155,13 @@ pub(super) fn evaluate(release: &ReleasePlan, monitor: &str, versions: Option<&V
         text::cut(&all.collect::<Vec<_>>().join(" and "), 2 * text::MESSAGE)
     };
     let (outcome, message) = if let Some(phase) = release.phases().find(|phase| images(phase).is_none()) {
-        (Outcome::Inconclusive, format!("monitor {monitor} has seen no running pod in the phase {phase}"))
+        (Outcome::Inconclusive, format!("monitor {monitor} has seen no running pod in the period {phase}"))
     } else {
         let (new, old) = (describe(&release.phase), describe(release.first_phase()));
         (
             Outcome::Succeeded,
             format!(
-                "the pods ran {new} in the phase {}, and {old} in {}",
+                "the pods ran {new} in the period {}, and {old} in {}",
                 release.phase,
                 release.old_phases.join(" and ")
             ),

@@ -19,7 +19,7 @@ use crate::ephemeral::target::Process;
 
 const DISABLING_OPTION: &str = "-XX:+DisableAttachMechanism";
 const NO_SOCKET: &str =
-    "the JVM doesn't open its socket on SIGQUIT; remove -XX:+DisableAttachMechanism, or set forceCollections: false";
+    "the JVM doesn't open its socket on SIGQUIT; remove -XX:+DisableAttachMechanism, or forbid signals";
 /// Maximum size of a histogram in bytes. It is read line by line.
 const MAX_BYTES: u64 = 32 << 20;
 /// Prefixes of the classes that every program uses.

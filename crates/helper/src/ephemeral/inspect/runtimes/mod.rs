@@ -74,7 +74,7 @@ impl Client {
         match (self, &config.collections) {
             (Self::Pprof(pprof), _) => Ok(pprof.find_server(process, config).await?),
             (_, Collections::Unwanted) => {
-                Err(Obstacle { cause: GapCause::Unwanted, message: "forceCollections is false".into() })
+                Err(Obstacle { cause: GapCause::Unwanted, message: "signals are forbidden".into() })
             }
             (_, Collections::Denied(reason)) => {
                 Err(Obstacle::impossible(format!("it needs forced collections, but {reason}")))

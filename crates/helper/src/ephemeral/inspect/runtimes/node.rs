@@ -39,8 +39,7 @@ const CLOSE_TIME: Duration = Duration::from_secs(2);
 /// Key of a hidden property of `process`, which has the inode of the port that an inspector has opened. If that inspector is killed, the
 /// property lets its successor distinguish the port from one that the program or a user has opened.
 const MARK: &str = "Symbol.for('soak.dev/debugger')";
-const NO_DEBUGGER: &str =
-    "Node.js doesn't open its debugger on SIGUSR1; start it with --inspect, or set forceCollections: false";
+const NO_DEBUGGER: &str = "Node.js doesn't open its debugger on SIGUSR1; start it with --inspect, or forbid signals";
 const OPEN_TO_NETWORK: &str =
     "the debugger of Node.js would be open to the network; remove the host from --inspect-port or --inspect";
 

@@ -55,9 +55,8 @@ fn subjects<'a>(report: &'a Report, run: &'a RunRecords, finding: &Finding) -> V
 
 /// Returns the variables of the template for a finding or a gap, without its evidence.
 pub(super) fn words(finding: &Finding) -> Value {
-    let Finding { id, kind, message, details, fix, skip, first_at, .. } = finding;
-    context! {
-        id, skip,
+    let Finding { id, kind, message, details, fix, skip, repeat, first_at, .. } = finding;
+    context! { id, skip, repeat,
         explain => soak_findings::words::explain_command(*kind),
         prevents_success => kind.prevents_success(),
         sentence => sentence(message),

@@ -13,6 +13,7 @@ use crate::report::{
     render::charts::phases::{COLORS, section_title},
     sentences::{drifts, format},
 };
+use soak_api::checkpoint::RunPhase;
 use soak_api::{
     MetricName,
     checkpoint::{Outcome, SectionKind, StepState},
@@ -127,6 +128,11 @@ impl Origin {
             // A check judges the whole run, so a green cycle would contradict it.
             let (own, description) = if section.outcome == Outcome::Succeeded && has_failed_check {
                 ("other", format!("{title}: its steps succeeded, but a check of the run failed"))
+            } else if section.outcome == Outcome::Succeeded
+                && run.test_plan().is_some()
+                && report.verdict.phase != RunPhase::Succeeded
+            {
+                ("other", format!("{title}: its steps ended, but the test didn't succeed"))
             } else {
                 let own = if section.section == SectionKind::Cycle { "good" } else { "other" };
                 (own, format!("{title} {}{reason}", section.outcome.as_str().to_lowercase()))

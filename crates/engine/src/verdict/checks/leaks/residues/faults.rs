@@ -6,13 +6,10 @@ use crate::faults;
 use soak_api::{
     Reason,
     checkpoint::{EndedFault, OutputValue, Residues, SectionStatus, StepState, StepStatus, Waits},
-    spec::{fault::ClientBehavior, step::InjectStep},
+    findings::ExperimentKind,
+    spec::step::InjectStep,
 };
-use soak_plan::{
-    Plan,
-    monitor::ContainerReadings,
-    run::{StepPlan, Trouble},
-};
+use soak_plan::{Plan, monitor::ContainerReadings, run::StepPlan};
 
 /// Maximum number of faults that wait for the reading of a resource.
 const MAX_FAULTS: usize = 24;
@@ -85,7 +82,7 @@ impl FaultStep<'_> {
     }
 
     pub(super) fn breaks_connections(&self) -> bool {
-        matches!(self.plan.action.injection().map(Trouble::of), Some(Trouble::Connections(_) | Trouble::OtherNetwork))
+        self.plan.experiment_kind().is_some_and(ExperimentKind::is_of_network)
     }
 
     #[expect(clippy::cast_precision_loss, reason = "a fault has few targets")]
@@ -96,15 +93,17 @@ impl FaultStep<'_> {
         let pods = inspected.filter(|pod| faults::is_target(&targets, pod)).cloned().collect();
         let running = containers.iter().filter(|container| !container.have_ended).count();
         let shares = if targets.is_empty() { running } else { targets.len() }.max(1);
-        let trouble = self.plan.action.injection().map_or(Trouble::Other, Trouble::of);
-        let verb = if faults::has_plural_title(trouble) { "leave" } else { "leaves" };
+        let kind = self.plan.experiment_kind();
+        let verb = if kind.is_some_and(faults::has_plural_title) { "leave" } else { "leaves" };
         EndedFault {
-            title: format!("{} {verb}", faults::title(trouble, &self.status.name, outputs)),
+            title: format!("{} {verb}", faults::title(&self.status.name, self.status.experiment())),
             from: self.started_at,
-            is_complete: self.status.state == StepState::Succeeded && !faults::had_no_effect(self.status),
+            is_complete: self.status.state == StepState::Succeeded
+                && !faults::had_no_effect(self.status)
+                && self.status.experiment().uncertainty.is_none(),
             pods,
             clients: outputs.get(InjectStep::CLIENTS).and_then(OutputValue::as_number).map(|all| all / shares as f64),
-            is_burst: trouble == Trouble::Clients(ClientBehavior::Burst),
+            is_burst: kind == Some(ExperimentKind::Burst),
             is_adaptive: self.is_adaptive(),
             ..EndedFault::default()
         }

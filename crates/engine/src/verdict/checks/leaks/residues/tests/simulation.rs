@@ -112,12 +112,14 @@ impl Program {
             } else {
                 outputs["clients"] = (2.0 * CLIENTS).into();
             }
+            let outputs = serde_json::from_value(outputs).unwrap();
             StepStatus {
                 name: FAULTS[fault].into(),
                 state: StepState::Succeeded,
                 started_at: Some(time(from)),
                 finished_at: Some(time(from + FAULT)),
-                outputs: serde_json::from_value(outputs).unwrap(),
+                experiment: soak_api::stored::experiments::from_outputs(FAULTS[fault], &outputs),
+                outputs,
                 ..StepStatus::default()
             }
         };
