@@ -5,6 +5,7 @@
 //!
 //! This crate may use no other crate of the workspace.
 
+pub mod content;
 pub mod load;
 pub mod release;
 pub mod search;

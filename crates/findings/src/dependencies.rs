@@ -4,6 +4,7 @@ use chrono::TimeDelta;
 
 use crate::{
     Run, advice,
+    rules::wrong_responses,
     words::{self, count, whole_seconds},
 };
 use soak_analysis::load::cause;
@@ -29,7 +30,11 @@ pub fn rows(summary: &SummaryRecord, sections: &[&CycleRecord]) -> Vec<[String; 
 
 fn row(run: &Run<'_>, result: &FaultResult) -> Option<[String; 4]> {
     let (dependency, outage) = result.dependency.as_ref().zip(result.outage.as_ref())?;
-    let mut effects = Vec::from_iter(is_tested(result).then(|| describe_requests(outage)).flatten());
+    let mut effects = Vec::from_iter(is_tested(run, result).then(|| describe_requests(outage)).flatten());
+    if has_empty_responses(run, result) {
+        effects.retain(|_| outage.requests != RequestEffect::Succeed);
+        effects.push("responses are empty".into());
+    }
     let mut incidents = run.incidents.failures.iter().filter(|it| it.fault == Some(result.fault.path()));
     if incidents.clone().any(|it| matches!(it.kind, IncidentKind::Restart(_))) {
         effects.push("pods restart".into());
@@ -68,9 +73,17 @@ fn describe_requests(outage: &Outage) -> Option<String> {
 }
 
 /// Returns whether an outage says something about the requests that need its dependency.
-fn is_tested(result: &FaultResult) -> bool {
+fn is_tested(run: &Run<'_>, result: &FaultResult) -> bool {
     let Some((dependency, outage)) = result.dependency.as_ref().zip(result.outage.as_ref()) else { return false };
-    dependency.is_used || outage.requests != RequestEffect::Succeed || outage.growth.is_some()
+    dependency.is_used
+        || outage.requests != RequestEffect::Succeed
+        || outage.growth.is_some()
+        || has_empty_responses(run, result)
+}
+
+/// Returns whether successful responses have lacked their data during a fault.
+pub(crate) fn has_empty_responses(run: &Run<'_>, result: &FaultResult) -> bool {
+    wrong_responses::empty(run).any(|empty| empty.faults.contains(&result.fault.path()))
 }
 
 /// Returns whether a container has ended during an outage, or around it.
@@ -95,7 +108,7 @@ pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
     }
     let has_result = |dependency: &Dependency| {
         let mut own = outages.iter().filter(|it| it.dependency.as_ref().is_some_and(|it| it.name == dependency.name));
-        own.any(|result| is_tested(result))
+        own.any(|result| is_tested(run, result))
     };
     let gap = |subject: &str, all: &[Dependency], reason: &str, fix: Advice| {
         let names: Vec<&str> = all.iter().filter(|it| !has_result(it)).map(|it| it.name.as_str()).collect();

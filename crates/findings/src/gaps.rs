@@ -28,6 +28,7 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
     found.extend(shortfalls(run));
     found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     found.extend(rejected_requests(run));
+    found.extend(unchecked_responses(run));
     if run.is_judged()
         && let Some(lifecycle) = &run.incidents.lifecycle
     {
@@ -268,4 +269,18 @@ fn rejected_requests(run: &Run<'_>) -> Option<Found> {
         gap(FindingKind::NotTested, "requests", message, run.word(advice::for_rejected_requests())),
         Rank::Check,
     ))
+}
+
+/// Returns the gap for a handwritten load that has checked none of its responses. A test has a row for them.
+fn unchecked_responses(run: &Run<'_>) -> Option<Found> {
+    let results = rules::wrong_responses::results(run)
+        .find(|it| it.compared == 0)
+        .filter(|_| run.is_judged() && !run.is_test())?;
+    let (reason, fix) = if results.has_learned_fault || results.responses == 0 {
+        ("the load had no 45 s without a network fault at its start", "set warmUp of the load to 45s")
+    } else {
+        ("no URL was repeated with the same data", "send a GET whose response stays the same")
+    };
+    let message = format!("not tested: the content of the responses (because {reason})");
+    Some(Found::new(gap(FindingKind::NotTested, "responses", message, fix), Rank::Check))
 }

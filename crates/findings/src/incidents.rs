@@ -3,6 +3,7 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::older;
+use soak_analysis::content::MixUps;
 use soak_api::{
     Reason,
     checkpoint::{Cause, Failure, Outcome, OutputValue, SectionKind, TimeRange},
@@ -103,6 +104,7 @@ fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseReco
         result.outage.clone_from(&effect.outage);
     }
     result.hung_connections = result.hung_connections.max(effect.hung_connections);
+    result.mix_ups = MixUps::sum(result.mix_ups.iter().chain(&effect.mix_ups));
     if effect.shortfall.is_some() {
         (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), cut(&effect.shortfall));
     } else if let Some(seconds) = recovery.seconds {

@@ -102,7 +102,8 @@ pub fn peers(fault: &Fault) -> String {
 /// Returns an ID such as `no-recovery/stall`. `subject` must be the same in the next run.
 pub fn id(kind: FindingKind, subject: &str) -> String {
     let words: Vec<&str> = subject.split_whitespace().collect();
-    text::cut(&format!("{}/{}", name_kind(kind), words.join("-")), MAX_ID)
+    let separator = if words.is_empty() { "" } else { "/" };
+    text::cut(&format!("{}{separator}{}", name_kind(kind), words.join("-")), MAX_ID)
 }
 
 /// Returns the first part of the IDs of a kind, such as `no-recovery`.

@@ -322,6 +322,13 @@ impl<'a> Design<'a> {
         }
     }
 
+    /// Returns whether the load checks what its responses contain.
+    pub(crate) fn checks_responses(&self) -> bool {
+        let requests =
+            self.traffic.as_ref().ok().filter(|_| self.workload.script.is_none()).and_then(Traffic::http_requests);
+        requests.is_some_and(|requests| requests.all.iter().any(|request| request.method.is_none()))
+    }
+
     pub(crate) fn is_headless(&self) -> bool {
         self.traffic.as_ref().is_ok_and(|traffic| traffic.is_headless)
     }

@@ -82,7 +82,8 @@ impl Design<'_> {
             requests,
             rate: self.rate,
             container: plan.container.as_deref(),
-            parts: plan.parts.iter().map(|part| part.kind).collect(),
+            // Reading the responses does nothing to the workload.
+            parts: plan.parts.iter().map(|part| part.kind).filter(|kind| *kind != PartKind::Responses).collect(),
             targets: if self.faults.repeated.is_empty() { 0 } else { self.max_targets() },
             killed_pods: self.faults.kill.map_or(0, |_| self.workload.killed_pods()),
             outages: [self.times.outages.count, self.times.outages.seconds],

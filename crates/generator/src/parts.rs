@@ -56,6 +56,7 @@ impl Design<'_> {
             | PartKind::NewVersion
             | PartKind::OldAgain
             | PartKind::Comparison
+            | PartKind::Responses
             | PartKind::Between
             | PartKind::Idle => self.with_own_duration(&self.selection),
         }

@@ -156,12 +156,13 @@ fn send_dose(config: &Path) -> ExitStatus {
     let read = std::fs::read(config).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     let dose = read.map_err(|error| format!("failed to read {}: {error}", config.display()));
     // The operator reads the cause from the figures, so a dose that can't be sent is one that didn't arrive.
-    let Delivery { arrived, responses, error } = dose
+    let Delivery { arrived, responses, error, mix_ups } = dose
         .and_then(|dose| soak_load::send_dose(&dose))
         .unwrap_or_else(|error| Delivery { error: Some(error), ..Delivery::default() });
     report_figures(&FaultFigures {
         clients: Some(arrived),
         responses: Some(responses),
+        mix_ups,
         error,
         ..FaultFigures::default()
     });

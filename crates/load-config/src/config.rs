@@ -133,11 +133,17 @@ pub struct BuiltIn {
     pub max_in_flight: u32,
     /// Maximum age of a connection. Unless it exceeds the default, connections are also replaced to reach all pods.
     pub connection_lifetime: Duration,
+    /// Time in which a worker learns what the responses contain, in order to check the later ones. Unset without these checks.
+    #[serde(default)]
+    pub learning_time: Option<Duration>,
 }
 
 impl BuiltIn {
     /// Default of [`timeout`](Self::timeout).
     pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
+    /// Value of [`learning_time`](Self::learning_time) for a load that checks its responses.
+    pub const LEARNING_TIME: Duration = Duration::from_secs(45);
 
     /// Returns the defaults of a load that sends one GET.
     pub fn get(url: String, rate: u32) -> Self {
@@ -153,6 +159,7 @@ impl BuiltIn {
             timeout: Self::DEFAULT_TIMEOUT,
             max_in_flight: 1_000,
             connection_lifetime: DEFAULT_CONNECTION_LIFETIME,
+            learning_time: None,
         }
     }
 }

@@ -72,14 +72,28 @@ impl Head {
         Ok(())
     }
 
-    /// Returns the request with a number. `seed` determines its random values.
-    pub fn build(&self, number: u64, seed: u64, body: Bytes) -> http::Request<Full<Bytes>> {
-        let mut request = http::Request::new(Full::new(body));
-        *request.uri_mut() = match &self.uri {
+    pub const fn method(&self) -> &Method {
+        &self.method
+    }
+
+    /// Returns whether the URI varies, and the same `seed` always gives the same one.
+    pub fn can_recur(&self) -> bool {
+        matches!(&self.uri, Part::Varying(template) if template.can_recur())
+    }
+
+    /// Returns the URI of the request with a number.
+    pub fn uri(&self, number: u64, seed: u64) -> Uri {
+        match &self.uri {
             Part::Constant(uri) => uri.clone(),
             // The values of variables are escaped, so each URI is as valid as the first one.
             Part::Varying(template) => template.render(number, seed, true).parse().unwrap_or_default(),
-        };
+        }
+    }
+
+    /// Returns the request with a number. `seed` determines its random values.
+    pub fn build(&self, number: u64, seed: u64, body: Bytes) -> http::Request<Full<Bytes>> {
+        let mut request = http::Request::new(Full::new(body));
+        *request.uri_mut() = self.uri(number, seed);
         *request.method_mut() = self.method.clone();
         *request.headers_mut() = self.headers.borrow().clone();
         request

@@ -69,6 +69,11 @@ impl Template {
         self.0.len() == 1
     }
 
+    /// Returns whether values are only chosen from ranges and lists, so that they may repeat.
+    pub fn can_recur(&self) -> bool {
+        !self.0.iter().any(|piece| matches!(piece, Piece::Variable(_, Variable::Counter(_) | Variable::Uuid)))
+    }
+
     /// Returns the string for a request. With the same `seed`, a variable has the same value in the URL and the body.
     pub fn render(&self, number: u64, seed: u64, is_url: bool) -> String {
         let mut text = String::new();

@@ -55,7 +55,7 @@ impl Recorder {
     }
 
     /// Returns the time in milliseconds since 1970.
-    fn now(&self) -> i64 {
+    pub fn now(&self) -> i64 {
         self.0.epoch.1 + i64::try_from(self.0.epoch.0.elapsed().as_millis()).unwrap_or_default()
     }
 

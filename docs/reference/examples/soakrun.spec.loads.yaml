@@ -32,6 +32,7 @@ loads:
         clientCertificate: {secretName: shop-client}
         serverName: shop.example.com
         insecureSkipVerify: false
+      checkResponses: true
       protocol: HTTP2
       timeout: 2s
       maxInFlight: 200

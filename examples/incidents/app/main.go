@@ -19,6 +19,10 @@ var programs = map[string]func(*http.ServeMux){
 	"exporting-shop":  exportingShop,
 	"preloading-shop": preloadingShop,
 	"catalog":         catalog,
+	"account-shop":    accountShop,
+	"users":           users,
+	"report-shop":     reportShop,
+	"rows":            rows,
 }
 
 func main() {

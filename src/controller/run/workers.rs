@@ -158,6 +158,9 @@ fn redact(tick: &mut Tick, redactor: &Redactor, known: &[String]) {
     for responses in tick.responses.values_mut() {
         responses.shape.remove_fields(&|name| redactor.redact(name.to_owned()) != name);
     }
+    for name in tick.content.iter_mut().flat_map(|content| content.names_mut()) {
+        *name = redactor.redact_cut(std::mem::take(name), Tick::MAX_NAME_BYTES);
+    }
     for (metric, threshold) in std::mem::take(&mut tick.thresholds) {
         tick.thresholds.entry(redactor.redact(metric)).or_default().merge(&threshold);
     }

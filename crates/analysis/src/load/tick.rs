@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{FailureMessages, MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
-use crate::release::Responses;
+use crate::{content::Content, release::Responses};
 
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
@@ -27,6 +27,8 @@ pub struct Tick {
     /// Statuses and shapes by the name of their request. Only set if the run compares a release.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub responses: BTreeMap<String, Responses>,
+    /// Checks of the content of the responses. Only set if the load asks for them.
+    pub content: Option<Box<Content>>,
     /// First redirect or client error with which a request has succeeded, by the name of that request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tolerated: BTreeMap<String, Tolerated>,
@@ -171,6 +173,10 @@ impl Tick {
         message[..message.floor_char_boundary(Self::MAX_MESSAGE_BYTES)].to_owned()
     }
 
+    pub(crate) fn is_time(time: i64) -> bool {
+        (0..Self::MAX_TIME).contains(&time)
+    }
+
     /// Returns the sum of all requests.
     pub fn total(&self) -> Tally {
         Tally::sum(self.requests.values())
@@ -188,6 +194,7 @@ impl Tick {
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
             && self.thresholds.values().all(Threshold::is_valid)
             && self.messages.is_valid()
+            && self.content.iter().all(|content| content.is_valid())
             && self
                 .tolerated
                 .iter()
@@ -199,7 +206,7 @@ impl Tick {
                 .chain(&self.exception)
                 .chain(failure)
                 .all(|message| message.len() <= Self::MAX_MESSAGE_BYTES)
-            && times.all(|time| (0..Self::MAX_TIME).contains(&time))
+            && times.all(Self::is_time)
             && self.from <= self.until
     }
 }

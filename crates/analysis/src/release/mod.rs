@@ -19,4 +19,5 @@ mod tests;
 pub use allowance::Allowance;
 pub use comparison::{Change, Comparison, Gap, MIN_REQUESTS, compare};
 pub use operation::{Operation, Responses, is_about_operation};
+pub(crate) use reader::is_name;
 pub use shape::{Kind, Shape};

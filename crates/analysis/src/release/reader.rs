@@ -183,7 +183,7 @@ impl<'de> Visitor<'de> for Place<'_> {
 }
 
 /// Returns whether a key looks like the name of a field, and not like data such as an ID, a date, a host or the address of an email.
-fn is_name(key: &str) -> bool {
+pub(crate) fn is_name(key: &str) -> bool {
     const TOP_LEVEL_DOMAINS: [&str; 12] =
         ["com", "de", "dev", "edu", "example", "gov", "internal", "io", "local", "net", "org", "uk"];
     let is_host = key.rsplit_once('.').is_some_and(|(_, end)| TOP_LEVEL_DOMAINS.contains(&end));

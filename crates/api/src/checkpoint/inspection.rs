@@ -235,6 +235,9 @@ pub struct ResourceSeries {
     /// Sites that have grown most, in this order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sites: Vec<Site>,
+    /// Whether a socket has been connected to another host at any time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_had_peer: bool,
     /// Latest reason why samples are missing.
     pub gap: Option<Gap>,
 }

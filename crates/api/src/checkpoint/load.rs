@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
-use crate::{format, spec::load::GeneratorKind};
+use crate::{findings::ContentResults, format, spec::load::GeneratorKind};
 use soak_analysis::load::{FailureMessages, OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
@@ -293,6 +293,9 @@ pub struct LoadStatus {
     /// Requests of the phases that are compared. Unset unless the run has a release.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operations: Option<Box<super::Operations>>,
+    /// Content of the responses. Unset without `checkResponses`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content: Option<Box<ContentResults>>,
     /// Thresholds of a k6 script with their samples, by metric.
     pub thresholds: BTreeMap<String, Threshold>,
     /// Time that these samples cover.

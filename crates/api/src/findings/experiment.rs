@@ -15,6 +15,7 @@ use crate::{
         step::InjectStep,
     },
 };
+use soak_analysis::content::MixUps;
 
 /// Kind of an experiment.
 #[derive(
@@ -103,6 +104,11 @@ impl ExperimentKind {
         matches!(self.group(), ExperimentGroup::Network)
     }
 
+    /// Returns whether the pods can't reach some dependency at all.
+    pub const fn cuts_dependency_off(self) -> bool {
+        matches!(self, Self::Stall | Self::Reset | Self::Outage)
+    }
+
     /// Returns whether the load must recover while the fault lasts. The fault then ends.
     pub const fn lasts_until_recovery(self) -> bool {
         matches!(self, Self::DeadConnections)
@@ -151,6 +157,8 @@ pub struct Effect {
     pub shortfall: Option<String>,
     /// Number of dead connections on which the targets have waited until its end.
     pub hung_connections: Option<u64>,
+    /// Responses of a burst that had the data of another URL.
+    pub mix_ups: Option<MixUps>,
     /// Time from which no target was ready.
     pub unready_at: Option<DateTime<Utc>>,
     /// Behavior of the service during an outage.

@@ -11,6 +11,7 @@ use crate::{
     Reason,
     checkpoint::{Cause, SectionKind, TimeRange},
 };
+use soak_analysis::content::MixUps;
 
 /// Failures and faults of all sections.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -185,6 +186,8 @@ pub struct FaultResult {
     pub outage: Option<Outage>,
     /// Largest number of dead connections on which the pods have waited until the end of the fault.
     pub hung_connections: Option<u64>,
+    /// Responses of a burst that had the data of another URL.
+    pub mix_ups: Option<MixUps>,
     /// Reason why the step has proved nothing. Unset as soon as one section has had a result.
     pub uncertainty: Option<Uncertainty>,
 }

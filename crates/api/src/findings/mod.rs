@@ -2,6 +2,7 @@
 //!
 //! This folder may use the checkpoint.
 
+mod content;
 mod dependency;
 mod diagnosis;
 mod experiment;
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkpoint::Cause;
 
+pub use content::{ContentResults, EmptyResponses, LastingEmptiness};
 pub use dependency::Dependency;
 pub use diagnosis::Diagnosis;
 pub use experiment::{Before, Effect, ExperimentGroup, ExperimentKind, ExperimentResult, Recovery, Uncertainty};
@@ -60,6 +62,10 @@ pub enum FindingKind {
     KilledByProbe,
     /// The readiness probe has removed all pods from their Service, although their requests succeeded.
     RemovedByProbe,
+    /// A successful response has the data of another request, or stays empty after a fault.
+    WrongResponse,
+    /// Warning: successful responses are empty while a dependency is down.
+    EmptySuccess,
     /// Warning: the memory grows for as long as a dependency is down.
     GrowingQueue,
     /// Warning: requests wait on dead connections without a timeout.

@@ -33,6 +33,7 @@ pub fn from_outputs(step: &str, outputs: &Outputs) -> Option<Box<ExperimentResul
     let effect = Effect {
         peers: text("peers"),
         shortfall: text("shortfall"),
+        mix_ups: None,
         hung_connections: if let Some(OutputValue::Integer(count)) = outputs.get("hungConnections") {
             Some(count.unsigned_abs())
         } else {

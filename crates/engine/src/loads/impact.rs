@@ -5,18 +5,25 @@ use soak_analysis::load::{Tally, Tick, TimeSpan};
 use soak_api::{
     RunState,
     checkpoint::{FaultWindow, LoadStatus, MAX_FAULT_WINDOWS, StepStatus},
+    findings::ExperimentKind,
     records::FaultImpact,
 };
 use soak_plan::Plan;
 
 /// Step or injection of the current section that has started a fault. Times are milliseconds since 1970.
 pub(super) struct Fault {
-    phase: String,
-    step: String,
-    from: i64,
+    pub phase: String,
+    pub step: String,
+    pub from: i64,
     /// End of the step. Unset while it is active.
-    until: Option<i64>,
-    is_examined: bool,
+    pub until: Option<i64>,
+    pub kind: Option<ExperimentKind>,
+    /// Start of the first repetition of the step.
+    pub first_from: i64,
+    /// Times at which the fault itself was seen to start and to end.
+    pub injected_at: Option<i64>,
+    pub reverted_at: Option<i64>,
+    pub is_examined: bool,
 }
 
 pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
@@ -28,7 +35,19 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
         let step_plan =
             plan.step(section.section, &phase.name, &step.name).filter(|it| it.action.injection().is_some())?;
         let is_examined = step_plan.load_recovery.as_ref().is_some_and(|recovery| recovery.is_examined);
-        Some(Fault { phase: phase.name.clone(), step: step.name.clone(), from, until, is_examined })
+        let first_from =
+            step.repetitions.as_ref().and_then(|it| it.started_at).map_or(from, |at| at.timestamp_millis());
+        Some(Fault {
+            phase: phase.name.clone(),
+            step: step.name.clone(),
+            from,
+            until,
+            kind: step_plan.experiment_kind(),
+            first_from,
+            injected_at: step.running_at.map(|at| at.timestamp_millis()),
+            reverted_at: step.fault().and_then(|fault| fault.reverted_at).map(|at| at.timestamp_millis()).or(until),
+            is_examined,
+        })
     });
     faults.collect()
 }

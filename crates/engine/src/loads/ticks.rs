@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Decision, course, health, impact};
+use super::{Decision, content, course, health, impact};
 use crate::signals;
 use soak_analysis::load::{End, OTHER, Point, Tally, Tick, Totals, cause, path_of};
 use soak_api::checkpoint::{PhaseStatus, Worker};
@@ -123,6 +123,9 @@ impl Decision<'_, '_> {
             self.added.last_exception = tick.exception.clone().or(self.added.last_exception.take());
         }
         self.add_warnings(tick);
+        if let Some(results) = &mut self.load.content {
+            content::add(results, tick, self.faults, self.phases);
+        }
         if warm_up > 0 && tick.from < warm_until {
             self.added.warm_up = self.added.warm_up.saturating_add(point.tally.requests).saturating_add(requests);
         } else if is_excused {

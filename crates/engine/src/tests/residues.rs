@@ -30,6 +30,8 @@ struct Shop {
     /// Whether a stall closes the sockets that the aborts have left.
     is_cleared_by_stall: bool,
     has_peers: bool,
+    /// Whether the inspector has seen a connection to another host.
+    has_had_peer: bool,
     /// Starts of the faults so far.
     starts: Vec<DateTime<Utc>>,
     latest: Option<StepKey>,
@@ -97,6 +99,7 @@ impl Shop {
             hangs,
             is_cleared_by_stall: false,
             has_peers: true,
+            has_had_peer: false,
             starts,
             latest: None,
         }
@@ -116,6 +119,7 @@ impl Shop {
             limit: None,
             sites: Vec::new(),
             gap: None,
+            has_had_peer: self.has_had_peer,
         };
         let inspection = Arc::new(Inspection {
             id: "a".into(),
@@ -316,6 +320,18 @@ fn faults_of_network_are_skipped_after_first_one_has_found_no_peers() {
     let status = shop.run(|_| ());
     assert_eq!((status.phase, &*shop.faults()), (RunPhase::Succeeded, "abort stall abort"), "{}", status.message);
     assert!(status.findings.iter().any(|gap| gap.id == "not-tested/peers"), "{:?}", status.findings);
+}
+
+#[test]
+fn fault_that_misses_rare_calls_is_repeated_a_few_times() {
+    let mut shop = Shop { has_peers: false, has_had_peer: true, ..Shop::adaptive(TimeDelta::zero(), 2) };
+    let status = shop.run(|_| ());
+    assert_eq!(
+        (status.phase, &*shop.faults()),
+        (RunPhase::Succeeded, "abort stall stall stall stall abort"),
+        "{}",
+        status.message
+    );
 }
 
 #[test]

@@ -6,6 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::checks::leaks;
 use crate::{Context, monitor, signals};
+use soak_api::findings::ContentResults;
 use soak_api::{
     Reason, RunState,
     checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
@@ -92,7 +93,17 @@ fn count_events(status: &RunState) -> impl PartialEq + use<> {
     // A finding about an alert names the peers of a fault, which only its result has.
     let ended = steps.clone().filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
     let diagnoses: Vec<_> = steps.filter_map(|step| step.experiment().diagnosis).collect();
-    (sections, ends, ended.count(), fired, restarts, count_examined(status), diagnoses)
+    (sections, ends, ended.count(), fired, restarts, count_examined(status), diagnoses, count_wrong_responses(status))
+}
+
+/// Returns a number that grows with each kind of wrong responses.
+fn count_wrong_responses(status: &RunState) -> usize {
+    let count = |content: &ContentResults| {
+        let empty =
+            content.empty.values().map(|it| it.faults.len() + it.lasting.iter().filter(|it| it.has_returned).count());
+        usize::from(content.mix_ups.is_some()) + empty.sum::<usize>()
+    };
+    status.loads.iter().filter_map(|load| load.content.as_deref()).map(count).sum()
 }
 
 /// Returns the number of finished steps of the current section that have something for the rules.
@@ -100,7 +111,10 @@ fn count_examined(status: &RunState) -> usize {
     let steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
     let has_result = |step: &StepStatus| {
         let ExperimentResult { effect, uncertainty, .. } = step.experiment();
-        effect.outage.is_some() || effect.hung_connections.is_some() || uncertainty.is_some()
+        effect.outage.is_some()
+            || effect.hung_connections.is_some()
+            || effect.mix_ups.is_some()
+            || uncertainty.is_some()
     };
     steps.filter(|step| step.state.is_final() && has_result(step)).count()
 }

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Mark, Part, origin, symptoms};
+use super::{Mark, Part, origin, responses, symptoms};
 use crate::{
     Run,
     checks::residues,
@@ -79,6 +79,7 @@ impl<'a> Table<'a> {
             PartKind::Between => self.problem(part.kind).filter(|_| self.is_final()),
             PartKind::Idle => self.idle(),
             PartKind::Comparison => self.comparison(),
+            PartKind::Responses => self.responses(),
             PartKind::Leaks => self.leaks(),
             PartKind::Start | PartKind::Experiment(Lifecycle) => None,
         }
@@ -369,6 +370,17 @@ impl<'a> Table<'a> {
             let clauses: Vec<&str> = [&check.status.message].into_iter().chain(remarks).map(String::as_str).collect();
             Some(row(kind, Mark::Ok, clauses.join("; ")))
         })
+    }
+
+    fn responses(&self) -> Option<Part> {
+        let kind = PartKind::Responses;
+        let warning = || Some(row(kind, Mark::Warning, self.warning(kind)?));
+        let clean = || {
+            responses::describe(self.run)
+                .filter(|_| self.has_all_results())
+                .map(|(mark, result)| row(kind, mark, result))
+        };
+        self.problem(kind).or_else(warning).or_else(clean).filter(|_| self.is_final())
     }
 
     /// Returns the row of the leaks and the residues. Each fault can add one until the end.

@@ -1,8 +1,9 @@
 //! Table of a test, with one row for each part of its plan. The terminal and the reports show the same one.
 //!
-//! This module says to which part a finding belongs. `describe` has the rows, and `symptoms` their words for findings.
+//! This module says to which part a finding belongs. `describe` and `responses` have the rows, and `symptoms` their words for findings.
 
 mod describe;
+mod responses;
 mod symptoms;
 
 use crate::{Run, checks::MAX_CHECKS};
@@ -61,6 +62,7 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
         Kind::Leak | Kind::SlowLeak | Kind::Residue => Some(PartKind::Leaks),
         Kind::Unproven if is_of_leak_check(run, finding) => Some(PartKind::Leaks),
         Kind::Spin => Some(PartKind::Idle),
+        Kind::WrongResponse | Kind::EmptySuccess => Some(PartKind::Responses),
         Kind::BlockedDrain => Some(PartKind::Experiment(ExperimentKind::Kill)),
         Kind::SlowStart | Kind::IgnoredSigterm => Some(PartKind::Experiment(ExperimentKind::Restart)),
         Kind::ChangedResponse | Kind::Regression => Some(PartKind::Comparison),
@@ -112,6 +114,7 @@ pub(crate) fn find_cheapest(run: &Run<'_>, finding: &Finding) -> Option<PartKind
     use FindingKind as Kind;
     match finding.kind {
         Kind::Residue | Kind::Incomplete | Kind::BusyNode => locate(run, finding),
+        Kind::WrongResponse | Kind::EmptySuccess => locate(run, finding).or(Some(PartKind::Between)),
         Kind::SlowStart | Kind::IgnoredSigterm => Some(PartKind::Experiment(ExperimentKind::Lifecycle)),
         // These have no particular time. The first part has the measurements for them.
         Kind::ShortKeepAlive | Kind::OversizedHeap | Kind::GrowingFiles | Kind::BlockedDrain => Some(PartKind::Start),

@@ -14,6 +14,8 @@ pub(super) const fn describe(kind: FindingKind) -> Option<&'static str> {
         FindingKind::OutOfMemory => "a pod ran out of memory",
         FindingKind::KilledByProbe => "a probe killed a pod",
         FindingKind::RemovedByProbe => "a probe removed healthy pods",
+        FindingKind::WrongResponse => "some had wrong data",
+        FindingKind::EmptySuccess => "some are empty while a dependency is down",
         FindingKind::GrowingQueue => "the memory keeps growing",
         FindingKind::HungRequests => "requests hang",
         FindingKind::SlowStart => "the start is slow",

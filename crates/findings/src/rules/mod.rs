@@ -17,6 +17,9 @@ mod slow_leak;
 mod slow_start;
 #[cfg(test)]
 mod tests;
+pub(crate) mod wrong_responses;
+
+use chrono::{DateTime, Utc};
 
 use crate::{Run, reader::Allow, words};
 use soak_api::{
@@ -41,6 +44,29 @@ struct Claim {
     fix: String,
 }
 
+/// Time at which the result of a rule has shown.
+#[derive(Default)]
+struct Place {
+    /// Fault as `PHASE/STEP`, or a phase.
+    during: Option<String>,
+    first_at: Option<DateTime<Utc>>,
+}
+
+impl Place {
+    const fn during(during: Option<String>, first_at: Option<DateTime<Utc>>) -> Self {
+        Self { during, first_at }
+    }
+
+    fn of_fault(result: &FaultResult) -> Self {
+        Self::during(Some(result.fault.path()), result.outage.as_ref().map(|outage| outage.from))
+    }
+
+    fn source(&self) -> Cause {
+        let step = self.during.as_ref().and_then(|path| path.split_once('/'));
+        step.map_or(Cause::Other, |(phase, step)| Cause::Step { phase: phase.into(), step: step.into() })
+    }
+}
+
 struct Rule {
     kind: FindingKind,
     level: Level,
@@ -53,6 +79,7 @@ enum Check {
     Fault(fn(&Run<'_>, &FaultResult) -> Option<Claim>),
     Pods(fn(&Run<'_>, &Lifecycle) -> Option<Claim>),
     Run(fn(&Run<'_>) -> Option<Claim>),
+    Responses(fn(&Run<'_>) -> Option<(Claim, Place)>),
 }
 
 /// Mistake that has ended a container. It takes the place of the warning about it.
@@ -61,7 +88,18 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 10] = [
+static RULES: [Rule; 13] = [
+    Rule { kind: FindingKind::WrongResponse, level: Level::Error, check: Check::Responses(wrong_responses::foreign) },
+    Rule {
+        kind: FindingKind::WrongResponse,
+        level: Level::Error,
+        check: Check::Responses(wrong_responses::stays_empty),
+    },
+    Rule {
+        kind: FindingKind::EmptySuccess,
+        level: Level::Warning,
+        check: Check::Responses(wrong_responses::empty_success),
+    },
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
@@ -89,7 +127,7 @@ pub(crate) fn find(run: &Run<'_>, level: Level) -> Vec<Finding> {
     let level_of = |rule: &Rule| if policy.fail_on_warnings { Level::Error } else { rule.level };
     let mut all: Vec<Finding> = Vec::new();
     for rule in RULES.iter().filter(|rule| level_of(rule) == level) {
-        for (Claim { subject, message, fix }, result) in find_claims(run, rule.check) {
+        for (Claim { subject, message, fix }, place) in find_claims(run, rule.check) {
             let id = words::id(rule.kind, &subject);
             let is_ignored = policy.ignore.iter().any(|ignored| *ignored == id || ignored == kind_of(&id));
             if is_ignored || all.iter().any(|known| known.id == id) {
@@ -100,27 +138,29 @@ pub(crate) fn find(run: &Run<'_>, level: Level) -> Vec<Finding> {
                 id,
                 kind: rule.kind,
                 message,
-                during: result.map(|result| result.fault.path()),
-                first_at: result.and_then(|result| result.outage.as_ref()).map(|outage| outage.from),
+                source: place.source(),
+                during: place.during,
+                first_at: place.first_at,
                 details: Vec::new(),
                 repeat: None,
                 fix,
-                source: result.map_or(Cause::Other, |it| Cause::Step {
-                    phase: it.fault.phase.clone(),
-                    step: it.fault.step.clone(),
-                }),
             });
         }
     }
     all
 }
 
-/// Returns the results of a rule, each with the fault that shows it.
-fn find_claims<'a>(run: &'a Run<'_>, check: Check) -> Vec<(Claim, Option<&'a FaultResult>)> {
+/// Returns the results of a rule.
+fn find_claims(run: &Run<'_>, check: Check) -> Vec<(Claim, Place)> {
     match check {
-        Check::Fault(check) => run.incidents.faults.iter().filter_map(|it| Some((check(run, it)?, Some(it)))).collect(),
-        Check::Pods(check) => run.incidents.lifecycle.iter().filter_map(|it| Some((check(run, it)?, None))).collect(),
-        Check::Run(check) => Vec::from_iter(check(run).map(|claim| (claim, None))),
+        Check::Fault(check) => {
+            run.incidents.faults.iter().filter_map(|it| Some((check(run, it)?, Place::of_fault(it)))).collect()
+        }
+        Check::Pods(check) => {
+            run.incidents.lifecycle.iter().filter_map(|it| Some((check(run, it)?, Place::default()))).collect()
+        }
+        Check::Run(check) => Vec::from_iter(check(run).map(|claim| (claim, Place::default()))),
+        Check::Responses(check) => Vec::from_iter(check(run)),
     }
 }
 

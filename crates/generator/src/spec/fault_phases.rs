@@ -164,12 +164,21 @@ impl Builder<'_> {
 
     fn calm_end(&mut self, when: Option<&String>) -> Option<Phase> {
         let (end, inspects) = (self.design.times.calm_end, self.design.inspects());
-        if end.is_optional && !inspects {
+        let stays_empty = self.design.checks_responses() && !self.design.faults.network().is_empty();
+        let reasons = [
+            inspects.then(|| "monitors.pods.suspects > 0".to_owned()),
+            stays_empty.then(|| format!("loads.{LOAD}.staysEmpty")),
+        ];
+        let reasons: Vec<String> = reasons.into_iter().flatten().collect();
+        if end.is_optional && reasons.is_empty() {
             return None;
         }
-        self.comment("phases/calm/steps/calm", "A timeout can still release what the faults have left.");
+        self.comment(
+            "phases/calm/steps/calm",
+            "A timeout can still release what the faults have left, or clear a cache.",
+        );
         let mut calm = sleep("calm", end.seconds);
-        calm.body.when = end.is_optional.then(|| "monitors.pods.suspects > 0".into());
+        calm.body.when = end.is_optional.then(|| reasons.join(" || "));
         self.comment(
             "phases/calm/steps/no-requests",
             "Fails the run if a container spins: it keeps using most of a core without any request.",

@@ -113,6 +113,7 @@ impl Builder<'_> {
                     auth,
                     tls,
                     variables,
+                    check_responses: self.design.checks_responses(),
                     protocol,
                     connection_lifetime,
                     ..HttpLoad::default()

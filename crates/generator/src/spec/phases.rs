@@ -75,6 +75,9 @@ impl Builder<'_> {
             all.extend(self.roll_back(release, last));
             self.add_part(PartKind::Comparison);
         }
+        if self.design.checks_responses() {
+            self.add_part(PartKind::Responses);
+        }
         self.add_part(PartKind::Leaks);
         all
     }

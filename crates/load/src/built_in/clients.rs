@@ -3,7 +3,7 @@
 use std::{future::Future, rc::Rc, time::Duration};
 
 use http::{Request, Response, Uri};
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use hyper::{
     body::{Bytes, Incoming},
     client::conn::http1,
@@ -15,6 +15,8 @@ use tokio::{
 };
 
 use super::{
+    body::Body,
+    burst_checks::{self, BurstChecks, Choice},
     connection::{Transport, failure_from},
     exchange::Client,
     request::{Mix, Prepared},
@@ -22,7 +24,7 @@ use super::{
     token::Token,
 };
 use crate::recorder::{Failure, Recorder};
-use soak_analysis::load::cause;
+use soak_analysis::{content::MixUps, load::cause};
 use soak_load_config::{Auth, Behavior, Dose};
 
 /// Maximum time to open a connection, or to read a method's description.
@@ -43,6 +45,8 @@ pub struct Delivery {
     pub responses: u64,
     /// Reason why the last of the others has not arrived.
     pub error: Option<String>,
+    /// Responses of a burst with the data of another URL.
+    pub mix_ups: Option<MixUps>,
 }
 
 impl Delivery {
@@ -75,23 +79,30 @@ pub(crate) async fn send(dose: &Dose) -> Result<Delivery, String> {
     let clients = Rc::new(Clients { client, requests, is_http2: load.protocol.is_http2() });
     let mut mix = Mix::new(load.requests.iter().map(|request| request.weight));
     let (mut tasks, mut delivery) = (JoinSet::new(), Delivery::default());
+    let is_checked = *behavior == Behavior::Burst && load.learning_time.is_some();
+    let checks = BurstChecks::learn(&clients.client, &clients.requests, is_checked).await;
     let start = Instant::now();
     for number in 0..*count {
         if *behavior != Behavior::Burst {
             sleep_until(start + Duration::from_secs(number.into()) / (*rate).max(1)).await;
         }
-        tasks.spawn_local(clients.clone().start(*behavior, mix.next(), number.into()));
+        tasks.spawn_local(clients.clone().start(*behavior, checks.choose(mix.next()), number.into()));
     }
     let mut burst = JoinSet::new();
     for result in tasks.join_all().await {
         match delivery.add(result) {
-            Some(Arrival::Waiting { lease, request }) => drop(burst.spawn_local(exchange(lease, *request))),
+            Some(Arrival::Waiting { lease, request, choice }) => {
+                burst.spawn_local(async move { (choice, exchange(lease, *request).await) });
+            }
             Some(Arrival::Done { has_response }) => delivery.responses += u64::from(has_response),
             None => {}
         }
     }
-    delivery.responses += burst.join_all().await.into_iter().map(u64::from).sum::<u64>();
-    Ok(delivery)
+    for (choice, Answer { is_of_application, body }) in burst.join_all().await {
+        delivery.responses += u64::from(is_of_application);
+        body.inspect(|body| checks.add(choice, body));
+    }
+    Ok(Delivery { mix_ups: checks.finish().await, ..delivery })
 }
 
 /// State of a client whose connection was accepted.
@@ -103,23 +114,29 @@ enum Arrival {
     Waiting {
         lease: Lease,
         request: Box<Request<Full<Bytes>>>,
+        choice: Choice,
     },
 }
 
 impl Clients {
     /// Runs one client. That of a burst returns before its request.
-    async fn start(self: Rc<Self>, behavior: Behavior, index: usize, number: u64) -> Result<Arrival, Failure> {
-        let request = || in_time(self.requests[index].build(&self.client, number));
+    async fn start(self: Rc<Self>, behavior: Behavior, choice: Choice, number: u64) -> Result<Arrival, Failure> {
+        let prepared = &self.requests[choice.request];
+        let request = || in_time(prepared.build(&self.client, number, choice.seed));
         match behavior {
             Behavior::ConnectAndClose => drop(in_time(self.client.server.dial()).await?),
             Behavior::Abort => Box::pin(self.abort(request().await?, number)).await?,
             Behavior::UnknownPaths => {
-                let request = self.client.authorize(self.requests[index].build_empty(number)?)?;
-                let has_response = exchange(self.connect().await?, with_unknown_path(request)).await;
+                let request = self.client.authorize(prepared.build_empty(number)?)?;
+                let has_response = exchange(self.connect().await?, with_unknown_path(request)).await.is_of_application;
                 return Ok(Arrival::Done { has_response });
             }
             Behavior::Burst => {
-                return Ok(Arrival::Waiting { request: Box::new(request().await?), lease: self.connect().await? });
+                return Ok(Arrival::Waiting {
+                    request: Box::new(request().await?),
+                    lease: self.connect().await?,
+                    choice,
+                });
             }
         }
         Ok(Arrival::Done { has_response: false })
@@ -172,16 +189,24 @@ async fn leave(
     Ok(())
 }
 
-/// Sends a request and reads its response, whatever that is. Returns whether the application has responded.
-async fn exchange(mut lease: Lease, request: Request<Full<Bytes>>) -> bool {
-    let mut has_response = false;
+/// Response to a client.
+#[derive(Default)]
+struct Answer {
+    is_of_application: bool,
+    /// Start of the body, if the response is successful.
+    body: Option<Body>,
+}
+
+/// Sends a request and reads its response, whatever that is.
+async fn exchange(mut lease: Lease, request: Request<Full<Bytes>>) -> Answer {
+    let mut answer = Answer::default();
     let read = async {
-        let Ok(mut response) = lease.connection.send(request).await else { return };
-        has_response = !can_be_from_proxy(&response);
-        while let Some(Ok(_)) = response.frame().await {}
+        let Ok(response) = lease.connection.send(request).await else { return };
+        answer.is_of_application = !can_be_from_proxy(&response);
+        answer.body = burst_checks::read(response).await;
     };
     _ = timeout(RESPONSE_TIMEOUT, read).await;
-    has_response
+    answer
 }
 
 /// Returns whether a response is one with which a proxy denies a request, or reports that it can't reach the application.

@@ -10,8 +10,9 @@ use memchr::memmem::Finder;
 
 use super::{
     connection::failure_from,
+    content::{self, Checks, Reading},
     exchange::{Client, Success},
-    observer::{Body, Observer},
+    observer::{Observer, Sample},
     search::Search,
 };
 use crate::recorder::Failure;
@@ -29,6 +30,7 @@ impl Call {
         number: u64,
         seed: u64,
         observer: Option<&Rc<Observer>>,
+        checks: Option<&Rc<Checks>>,
     ) -> Result<Success, Failure> {
         let body = self.0.body.render(number, seed);
         let (lease, response) = client.send(|| self.0.head.build(number, seed, body.clone())).await?;
@@ -38,18 +40,22 @@ impl Call {
         } else {
             None
         };
-        let mut kept = match observer {
-            Some(observer) if status.is_success() => observer.start_body(response.headers()),
-            _ => None,
-        };
-        let read = read_body(response, self.0.body_contains.as_ref(), kept.as_deref_mut());
+        let mut sample = observer.filter(|_| status.is_success()).and_then(|it| it.start_body(response.headers()));
+        let mut reading = checks
+            .filter(|_| status.is_success())
+            .and_then(|it| it.start_body(&content::find_url(&self.0, number, seed), seed, response.headers()));
+        let read = read_body(response, self.0.body_contains.as_ref(), |data| {
+            sample.iter_mut().for_each(|it| it.body.add(data));
+            reading.iter_mut().for_each(|it| it.body.add(data));
+        });
         let problem = read.await.map_err(|error| failure_from(&error))?;
         client.server.release(lease);
         let success = self.judge(client, status, location, problem)?;
         if let Some(observer) = observer {
             observer.count(&cause::status(status.as_u16()));
-            kept.into_iter().for_each(Body::finish);
+            sample.into_iter().for_each(Sample::finish);
         }
+        reading.into_iter().for_each(Reading::finish);
         Ok(success)
     }
 
@@ -91,16 +97,16 @@ pub(super) fn unexpected_status(status: StatusCode) -> Failure {
     Failure::new(cause::status(status.as_u16()), format!("unexpected status {status}"))
 }
 
-/// Reads a body, of which only `kept` gets the start. Returns a problem if it lacks the text.
+/// Reads a body, and passes its parts to `keep`. Returns a problem if it lacks the text.
 async fn read_body(
     response: Response<Incoming>,
     text: Option<&Finder<'static>>,
-    mut kept: Option<&mut Body>,
+    mut keep: impl FnMut(&[u8]),
 ) -> hyper::Result<Option<String>> {
     let (head, body) = response.into_parts();
     let mut body = body.map_frame(|frame| {
-        if let (Some(kept), Some(data)) = (&mut kept, frame.data_ref()) {
-            kept.add(data);
+        if let Some(data) = frame.data_ref() {
+            keep(data);
         }
         frame
     });

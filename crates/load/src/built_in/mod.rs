@@ -2,12 +2,16 @@
 //!
 //! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each [`server`] has a [`pool`] of tasks, each of which
 //! performs one [`exchange`] at a time with [`http`], [`grpc`] or [`tcp`]. [`reload`] and [`token`] keep the credentials current, and an
-//! [`observer`] reports the responses for the comparison of a release.
+//! [`observer`] reports the responses for the comparison of a release. [`content`] checks what they contain, and
+//! [`burst_checks`] does that for the [`clients`] of a burst.
 //!
 //! This folder may use the configuration and the recorder.
 
+mod body;
+mod burst_checks;
 pub(crate) mod clients;
 mod connection;
+mod content;
 mod exchange;
 mod grpc;
 mod http;
@@ -39,6 +43,7 @@ use crate::{
     recorder::Recorder,
     stop::{GRACE_PERIOD, Stop, elapsed_before},
 };
+use content::{Budget, Checks};
 use exchange::Client;
 use observer::Observer;
 use pool::{Job, Pool};
@@ -78,6 +83,7 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
     let mut targets = Vec::new();
     let mut observers =
         if config.compares_responses { Observer::for_load(load, recorder) } else { Vec::new() }.into_iter();
+    let budget = load.learning_time.map(|time| Budget::new(recorder, time, load.requests.len()));
     for request in &load.requests {
         let prepared =
             Prepared::new(request, load).map_err(|problem| format!("request {}: {problem}", request.name))?;
@@ -88,7 +94,9 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
             let server = Server::new(prepared.origin.clone(), load, config.workers, Some(recorder))?;
             pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone()
         };
-        targets.push(Target { request: Rc::new(Prepared { observer: observers.next(), ..prepared }), pool });
+        let checks =
+            prepared.http().zip(budget.as_ref()).and_then(|(http, budget)| Checks::new(&request.name, http, budget));
+        targets.push(Target { request: Rc::new(Prepared { observer: observers.next(), checks, ..prepared }), pool });
     }
     let prepare = async {
         if config.waits_for_proxy {

@@ -2,16 +2,15 @@
 
 use std::{
     cell::Cell,
-    io::Read,
     rc::Rc,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use flate2::read::{MultiGzDecoder, ZlibDecoder};
-use http::{HeaderMap, header};
+use http::HeaderMap;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::body::Body;
 use crate::recorder::Recorder;
 use soak_analysis::{load::add_cause, release::Shape};
 use soak_load_config::BuiltIn;
@@ -60,21 +59,15 @@ impl Observer {
     }
 
     /// Returns a buffer for the body of a response, if one is due.
-    pub fn start_body(self: &Rc<Self>, headers: &HeaderMap) -> Option<Box<Body>> {
+    pub fn start_body(self: &Rc<Self>, headers: &HeaderMap) -> Option<Box<Sample>> {
         let now = Instant::now();
         if now < self.next_body_at.get() {
             return None;
         }
-        let encoding =
-            match headers.get(header::CONTENT_ENCODING).map(|it| it.as_bytes().to_ascii_lowercase()).as_deref() {
-                None | Some(b"identity") => Encoding::Identity,
-                Some(b"gzip" | b"x-gzip") => Encoding::Gzip,
-                Some(b"deflate") => Encoding::Deflate,
-                Some(_) => return None,
-            };
+        let body = Body::new(headers, MAX_BYTES)?;
         let permit = self.bodies.clone().try_acquire_owned().ok()?;
         self.next_body_at.set(now + MIN_INTERVAL);
-        Some(Box::new(Body { observer: self.clone(), encoding, bytes: Vec::new(), _permit: permit }))
+        Some(Box::new(Sample { observer: self.clone(), body, _permit: permit }))
     }
 
     fn report(&self, shape: Shape, bytes: usize) {
@@ -92,39 +85,20 @@ impl Observer {
     }
 }
 
-#[derive(Clone, Copy)]
-enum Encoding {
-    Identity,
-    Gzip,
-    Deflate,
-}
-
-/// Start of the body of a response.
-pub(super) struct Body {
+/// Body whose shape is due.
+pub(super) struct Sample {
     observer: Rc<Observer>,
-    encoding: Encoding,
-    bytes: Vec<u8>,
+    pub body: Body,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Body {
-    pub fn add(&mut self, data: &[u8]) {
-        self.bytes.extend_from_slice(&data[..data.len().min(MAX_BYTES - self.bytes.len())]);
-    }
-
+impl Sample {
     /// Reports the shape. A task does that after the request has ended, so it adds nothing to its latency.
     pub fn finish(self: Box<Self>) {
         tokio::task::spawn_local(async move {
-            let mut decoded = Vec::new();
-            // After an error, the text is incomplete, which its shape shows.
-            let mut decode = |decoder: &mut dyn Read| _ = decoder.take(MAX_BYTES as u64).read_to_end(&mut decoded);
-            match self.encoding {
-                Encoding::Identity => decode(&mut &*self.bytes),
-                Encoding::Gzip => decode(&mut MultiGzDecoder::new(&*self.bytes)),
-                Encoding::Deflate => decode(&mut ZlibDecoder::new(&*self.bytes)),
-            }
-            let length = self.bytes.len().max(decoded.len());
-            self.observer.report(read_shape(&decoded, length == MAX_BYTES), length);
+            let text = self.body.decode();
+            let length = self.body.size().max(text.len());
+            self.observer.report(read_shape(&text, length == MAX_BYTES), length);
         });
     }
 }

@@ -6,6 +6,7 @@ use http_body_util::Full;
 use hyper::body::Bytes;
 
 use super::{
+    content::Checks,
     exchange::{Client, Success},
     grpc, http,
     observer::Observer,
@@ -13,7 +14,7 @@ use super::{
 };
 use crate::recorder::Failure;
 use soak_analysis::load::cause;
-use soak_load_config::{BuiltIn, Head, Origin, Parsed, Request, RequestError};
+use soak_load_config::{BuiltIn, Head, HttpRequest, Origin, Parsed, Request, RequestError};
 
 /// Order of the requests by smooth weighted round-robin, so that even a short load has the requested mix.
 pub(super) struct Mix {
@@ -52,6 +53,7 @@ pub(super) struct Prepared {
     pub origin: Origin,
     pub call: Call,
     pub observer: Option<Rc<Observer>>,
+    pub checks: Option<Rc<Checks>>,
 }
 
 impl Prepared {
@@ -62,9 +64,13 @@ impl Prepared {
             Parsed::Grpc(parsed) => Call::Grpc(grpc::Call::new(parsed, &load.protocol)),
             Parsed::Tcp(parsed) => Call::Tcp(tcp::Call(parsed)),
         };
-        let prepared = Self { name: request.name.clone(), origin, call, observer: None };
+        let prepared = Self { name: request.name.clone(), origin, call, observer: None, checks: None };
         prepared.read_headers(request, load)?;
         Ok(prepared)
+    }
+
+    pub const fn http(&self) -> Option<&HttpRequest> {
+        if let Call::Http(http::Call(request)) = &self.call { Some(request) } else { None }
     }
 
     const fn head(&self) -> Option<&Head> {
@@ -81,8 +87,12 @@ impl Prepared {
     }
 
     /// Returns the request with a number and the credentials, for a caller that sends it itself.
-    pub async fn build(&self, client: &Client, number: u64) -> Result<::http::Request<Full<Bytes>>, Failure> {
-        let seed = fastrand::u64(..);
+    pub async fn build(
+        &self,
+        client: &Client,
+        number: u64,
+        seed: u64,
+    ) -> Result<::http::Request<Full<Bytes>>, Failure> {
         let body = match &self.call {
             Call::Http(http::Call(request)) => request.body.render(number, seed),
             Call::Grpc(call) => call.body(client, number, seed).await?,
@@ -108,10 +118,10 @@ impl Prepared {
 
     /// Sends the request with a number. The caller cancels it at the deadline.
     pub async fn send(&self, client: &Client, number: u64, deadline: Instant) -> Result<Success, Failure> {
-        let seed = fastrand::u64(..);
+        let seed = self.checks.as_ref().and_then(|it| it.recurring_seed(number)).unwrap_or_else(|| fastrand::u64(..));
         // Each task has room for the largest of these futures.
         match &self.call {
-            Call::Http(call) => call.send(client, number, seed, self.observer.as_ref()).await,
+            Call::Http(call) => call.send(client, number, seed, self.observer.as_ref(), self.checks.as_ref()).await,
             Call::Grpc(call) => Box::pin(call.send(client, number, seed, self.observer.as_deref())).await,
             Call::Tcp(call) => Box::pin(call.send(&client.server, number, seed, deadline)).await,
         }

@@ -102,6 +102,7 @@ impl Inputs {
             connection_lifetime: common
                 .connection_lifetime
                 .map_or(DEFAULT_CONNECTION_LIFETIME, soak_api::Duration::as_std),
+            learning_time: spec.checks_responses().then_some(BuiltIn::LEARNING_TIME),
         })
     }
 

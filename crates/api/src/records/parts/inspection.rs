@@ -92,15 +92,16 @@ impl From<&Inspection> for InspectionRecord {
             first: track.first,
             last: track.last,
         };
-        let profile = |ResourceSeries { resource, total, limit, sites, gap }: &ResourceSeries| ProfileRecord {
-            resource: resource.clone(),
-            first: total.first,
-            last: total.last,
-            limit: *limit,
-            series: SeriesRecord::from(&total.series),
-            sites: sites.iter().map(site).collect(),
-            problem: gap.as_ref().map(|gap| gap.message.clone()),
-        };
+        let profile =
+            |ResourceSeries { resource, total, limit, sites, gap, has_had_peer: _ }: &ResourceSeries| ProfileRecord {
+                resource: resource.clone(),
+                first: total.first,
+                last: total.last,
+                limit: *limit,
+                series: SeriesRecord::from(&total.series),
+                sites: sites.iter().map(site).collect(),
+                problem: gap.as_ref().map(|gap| gap.message.clone()),
+            };
         Self {
             pod: inspection.pod.clone(),
             restarts: inspection.restarts,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     MetricName,
     checkpoint::{LoadResults, LoadStatus},
+    findings::ContentResults,
     spec::load::GeneratorKind,
 };
 use soak_analysis::load::{Histogram, Point, Tally, path_of};
@@ -188,6 +189,9 @@ pub struct LoadRecord {
     /// Effects of the faults. Only set in the records of sections.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<FaultImpact>,
+    /// Content of the responses. Only set in summaries, and with `checkResponses`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content: Option<Box<ContentResults>>,
     /// Requests over the whole run, in up to 200 periods. Only set in summaries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timeline: Vec<PointRecord>,
@@ -218,6 +222,7 @@ impl LoadRecord {
             unjudged: false,
             expects_no_reply: load.expects_no_reply,
             faults: Vec::new(),
+            content: None,
             timeline: Vec::new(),
         }
     }
@@ -226,6 +231,7 @@ impl LoadRecord {
     pub fn for_summary(load: &LoadStatus) -> Self {
         Self {
             unjudged: load.is_unjudged,
+            content: load.content.clone(),
             timeline: load.timeline.points().iter().map(Into::into).collect(),
             ..Self::new(load, &load.totals)
         }

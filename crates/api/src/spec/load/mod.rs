@@ -150,6 +150,11 @@ impl LoadSpec {
         self.locust.as_ref().is_some_and(|locust| locust.share_shape)
     }
 
+    /// Returns whether the workers check the content of the responses.
+    pub fn checks_responses(&self) -> bool {
+        self.http.as_ref().is_some_and(|http| http.check_responses)
+    }
+
     /// Returns the script of k6 or Locust.
     pub fn script(&self) -> Option<&Script> {
         self.k6.as_ref().map(|k6| &k6.script).or(self.locust.as_ref().map(|locust| &locust.script))
@@ -216,6 +221,10 @@ pub struct HttpLoad {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub variables: Vec<Variable>,
+    /// Whether to find responses to `GET` that have the data of another URL, or that a network fault leaves empty. The workers learn
+    /// what is normal in their first 45s, which must be free of such faults. They repeat a few values of `random` and `values` for that.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub check_responses: bool,
     /// Version of HTTP: `HTTP1` (default) or `HTTP2`, which also works without TLS.
     pub protocol: Option<Protocol>,
     /// Maximum time from the planned start of a request to the end of its response. Defaults to 10s.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use soak_analysis::content::MixUps;
 
 /// Maximum number of peers that a `network` fault reports for each target.
 pub const MAX_REPORTED_PEERS: usize = 16;
@@ -37,6 +38,8 @@ pub struct FaultFigures {
     pub clients: Option<u64>,
     /// Number of these clients that got a response which a proxy doesn't give by itself.
     pub responses: Option<u64>,
+    /// Responses of a burst that had the data of another URL.
+    pub mix_ups: Option<MixUps>,
     /// Reason why the last of the other clients has not arrived.
     pub error: Option<String>,
     /// Number of bytes that a `volumeFill` fault has used.
@@ -121,6 +124,7 @@ impl FaultFigures {
             replaced_peer: self.replaced_peer.clone().or_else(|| other.replaced_peer.clone()),
             clients: sum(|it| it.clients),
             responses: sum(|it| it.responses),
+            mix_ups: MixUps::sum(self.mix_ups.iter().chain(&other.mix_ups)),
             error: self.error.clone().or_else(|| other.error.clone()),
             filled_bytes: sum(|it| it.filled_bytes),
             target_kills: sum(|it| it.target_kills),

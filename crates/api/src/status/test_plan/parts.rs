@@ -64,6 +64,8 @@ pub enum PartKind {
     OldAgain,
     /// A gate compares both versions.
     Comparison,
+    /// The content of the responses during all other parts.
+    Responses,
     /// The growth of all resources, and what the faults leave behind.
     Leaks,
 }
@@ -85,6 +87,7 @@ impl PartKind {
             Self::Rollback => "rollback",
             Self::OldAgain => "old version again",
             Self::Comparison => "comparison",
+            Self::Responses => "responses",
             Self::Leaks => "leaks",
         }
     }
@@ -115,6 +118,7 @@ impl PartKind {
             | Self::Rollback
             | Self::OldAgain
             | Self::Comparison
+            | Self::Responses
             | Self::Leaks => false,
         }
     }

@@ -8,7 +8,8 @@ use super::repair;
 use crate::{Context, faults, verdict::checks::leaks::residues};
 use soak_api::{
     RunState,
-    checkpoint::{Outcome, PhaseStatus, SectionStatus, StepState, StepStatus},
+    checkpoint::{Outcome, PhaseStatus, Resource, SectionStatus, StepState, StepStatus},
+    findings::ExperimentKind,
 };
 use soak_plan::{
     Plan,
@@ -38,6 +39,13 @@ impl Changes {
                 continue;
             }
             let name = format!("{}/{}", plan.name, step_plan.path);
+            if latest == Some(index)
+                && !status.tested_faults.contains_key(&name)
+                && has_missed_calls(step_plan, step, context)
+            {
+                changes.repeated = Some(index);
+                break;
+            }
             let has_finding =
                 || status.findings.iter().any(|it| !it.kind.is_gap() && it.during.as_ref() == Some(&name));
             if status.settled_faults.contains(&name)
@@ -83,17 +91,35 @@ pub(super) fn has_restart(step: &StepStatus, status: &RunState) -> bool {
     restarts.any(|restart| (from..=until).contains(&restart.at) && !restart.is_node_busy)
 }
 
+/// Returns whether a fault has found nothing to act on, although the pods have called another server before. A cache can hide that for a minute.
+fn has_missed_calls(plan: &StepPlan, step: &StepStatus, context: &Context<'_>) -> bool {
+    let monitors = plan.residue_monitors.iter().filter_map(|monitor| context.observations.monitors.get(monitor));
+    let containers = monitors.flat_map(|observation| &observation.inspections.readings);
+    let mut sockets = containers.filter_map(|container| container.inspection.series(&Resource::Sockets));
+    plan.is_adaptive
+        && plan.experiment_kind().is_some_and(ExperimentKind::cuts_dependency_off)
+        && step.earlier_faults() + 1 < MAX_OCCURRENCES
+        && step.repetitions.iter().flat_map(|it| &it.experiment).all(|earlier| earlier.effect.peers.is_none())
+        && has_found_no_peer(step)
+        && sockets.any(|series| series.has_had_peer)
+}
+
+fn has_found_no_peer(step: &StepStatus) -> bool {
+    let effect = &step.experiment().effect;
+    step.state == StepState::Succeeded
+        && effect.shortfall.is_some()
+        && effect.peers.is_none()
+        && !faults::had_no_effect(step)
+}
+
 /// Returns whether a fault has found no connection, or another one that disturbs the same ones.
 fn lacks_peers(fault: &StepPlan, plan: &PhasePlan, phase: &PhaseStatus) -> bool {
     let Some(own) = find_connections(fault) else { return false };
     plan.steps.iter().zip(&phase.steps).any(|(other, step)| {
         // Dead connections need open ones, and the other faults also act on new ones.
         let sees_all = other.experiment_kind().is_some_and(|kind| !kind.lasts_until_recovery());
-        let has_no_peers = step.state == StepState::Succeeded
-            && step.experiment().effect.shortfall.is_some()
-            && step.experiment().effect.peers.is_none()
-            && !faults::had_no_effect(step);
-        has_no_peers && (other.path == fault.path || sees_all && find_connections(other).as_ref() == Some(&own))
+        has_found_no_peer(step)
+            && (other.path == fault.path || sees_all && find_connections(other).as_ref() == Some(&own))
     })
 }
 

@@ -10,6 +10,7 @@ use crate::{
         step::{self, StepInput},
     },
 };
+use soak_analysis::content::MixUps;
 use soak_api::{
     Reason,
     checkpoint::{OutputValue, Repetitions, StepState, StepStatus, TrackedObject},
@@ -108,6 +109,7 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
     if let Some(new) = step.experiment.as_deref() {
         let combined =
             repetitions.experiment.take().map_or_else(|| new.clone(), |earlier| merge(*earlier, new.clone()));
+        outputs.remove(InjectStep::SHORTFALL);
         outputs.extend(combined.outputs());
         repetitions.experiment = Some(combined.into());
     }
@@ -125,10 +127,13 @@ fn add(step: &StepStatus, repetitions: &mut Repetitions) {
 /// Returns the result of two faults of one step. An uncertainty remains only if neither has a result.
 fn merge(earlier: ExperimentResult, mut new: ExperimentResult) -> ExperimentResult {
     new.recovery.seconds = earlier.recovery.seconds.into_iter().chain(new.recovery.seconds).reduce(f64::max);
+    // An earlier fault that found nothing to act on takes nothing from one that did.
+    let has_found_peers = earlier.effect.peers.is_none() && new.effect.peers.is_some();
     new.effect = Effect {
         peers: new.effect.peers.or(earlier.effect.peers),
-        shortfall: new.effect.shortfall.or(earlier.effect.shortfall),
+        shortfall: new.effect.shortfall.or(earlier.effect.shortfall.filter(|_| !has_found_peers)),
         hung_connections: new.effect.hung_connections.or(earlier.effect.hung_connections),
+        mix_ups: MixUps::sum(new.effect.mix_ups.iter().chain(&earlier.effect.mix_ups)),
         unready_at: new.effect.unready_at,
         outage: new.effect.outage.or(earlier.effect.outage),
     };

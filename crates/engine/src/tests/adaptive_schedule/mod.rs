@@ -79,6 +79,7 @@ impl Simulation {
                 limit: None,
                 sites: Vec::new(),
                 gap: None,
+                has_had_peer: false,
             };
             let id = format!("shop-{number}");
             let inspection = Inspection {

@@ -150,6 +150,7 @@ pub(super) struct Tracker {
     sites: BTreeMap<String, Site>,
     /// Whether the latest snapshot had ignored sites. The total is then known only from snapshots.
     has_ignored_sites: bool,
+    has_had_peer: bool,
     /// Latest value, including ignored sites.
     pub(super) latest: Option<f64>,
     pub(super) limit: Option<f64>,
@@ -170,6 +171,7 @@ impl Tracker {
             empty,
             sites: BTreeMap::new(),
             has_ignored_sites: false,
+            has_had_peer: false,
             latest: None,
             limit: None,
             gap: None,
@@ -190,6 +192,7 @@ impl Tracker {
     pub(super) fn add_snapshot(&mut self, millis: i64, mut snapshot: Snapshot<'_>) {
         self.latest = Some(snapshot.total);
         self.has_ignored_sites = snapshot.ignored > 0.0;
+        self.has_had_peer |= snapshot.shares.values().any(|share| share.peer.is_some_and(|peer| !peer.is_loopback()));
         let total = (snapshot.total - snapshot.ignored).max(0.0);
         self.total.record(millis, total);
         self.largest_groups = snapshot.largest_groups();
@@ -231,6 +234,7 @@ impl Tracker {
             total: self.total.clone(),
             limit: self.limit,
             sites: first.iter().chain(own).map(|(_, site)| (*site).clone()).collect(),
+            has_had_peer: self.has_had_peer,
             gap: self.gap.clone(),
         }
     }

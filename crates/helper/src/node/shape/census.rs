@@ -59,6 +59,16 @@ impl Census {
     }
 }
 
+/// Adds the servers that the pod has only called after the count, as it does when an entry of its cache expires.
+pub(super) fn add_rare_servers(mut traffic: Vec<PeerTraffic>, peers: &BTreeSet<SocketAddr>) -> Vec<PeerTraffic> {
+    for peer in peers.iter().filter(|peer| peer.port() != 0).map(SocketAddr::to_string) {
+        if traffic.len() < PeerTraffic::MAX && traffic.iter().all(|known| known.peer != peer) {
+            traffic.push(PeerTraffic { peer, ..PeerTraffic::default() });
+        }
+    }
+    traffic
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

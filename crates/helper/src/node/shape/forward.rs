@@ -32,12 +32,13 @@ pub(super) struct Forwarder {
     client_ports: RangeInclusive<u16>,
     peers: BTreeSet<SocketAddr>,
     broken_packets: u64,
-    traffic: Vec<PeerTraffic>,
+    /// Unset unless the traffic is counted.
+    traffic: Option<Vec<PeerTraffic>>,
 }
 
 impl Forwarder {
     pub(super) const fn new(table: Table, queue: Queue, client_ports: RangeInclusive<u16>) -> Self {
-        Self { table, queue, client_ports, peers: BTreeSet::new(), broken_packets: 0, traffic: Vec::new() }
+        Self { table, queue, client_ports, peers: BTreeSet::new(), broken_packets: 0, traffic: None }
     }
 
     /// Accepts all packets for a while, and counts those of the connections that the pod has opened. `open` are the current ones.
@@ -52,7 +53,7 @@ impl Forwarder {
                 Verdict::Accept
             })?;
         }
-        self.traffic = census.finish(open.iter().copied().filter(is_outgoing));
+        self.traffic = Some(census.finish(open.iter().copied().filter(is_outgoing)));
         Ok(())
     }
 
@@ -165,7 +166,8 @@ impl Forwarder {
             self.queue.accept_until(packet.id)?;
         }
         let describe = |peer: &SocketAddr| if peer.port() == 0 { peer.ip().to_string() } else { peer.to_string() };
-        Ok(FaultFigures { peers: self.peers.iter().map(describe).collect(), traffic: self.traffic, ..figures })
+        let traffic = self.traffic.map_or_default(|traffic| census::add_rare_servers(traffic, &self.peers));
+        Ok(FaultFigures { peers: self.peers.iter().map(describe).collect(), traffic, ..figures })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the built-in generator against servers on loopback.
 
 mod clients;
+mod content;
 mod credentials;
 mod grpc;
 mod grpc_libraries;

@@ -73,7 +73,7 @@ pub fn deploy(cluster: &Running, name: &str) -> Result<()> {
         inside.run(&["rollout", "status", object, "--timeout=3m"])?;
     }
     eprintln!("To test it:");
-    println!("kubectl soak test deployment/app -n {NAMESPACE} --path {}", soak.pair.setting("ROUTE"));
+    println!("kubectl soak test deployment/app -n {NAMESPACE} {}", soak.pair.options().join(" "));
     Ok(())
 }
 
@@ -111,7 +111,7 @@ impl Case for Soak<'_> {
     }
 
     fn arguments(&self) -> (&str, Vec<String>) {
-        ("app", ["--path", self.pair.setting("ROUTE")].map(String::from).into())
+        ("app", self.pair.options())
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) struct Pair {
     settings: BTreeMap<String, String>,
     /// Pattern for the sentence about the broken variant, or for the ID of the finding of an incident. Unset without such a variant.
     finds: Option<Regex>,
-    /// Pattern for the advice that the fixed variant of an incident follows.
+    /// Pattern for the advice that the fixed variant of an incident follows. Unset without a broken variant.
     fix: Option<Regex>,
 }
 
@@ -89,8 +89,7 @@ impl Pair {
         let directory = workspace::root().join(group.directory()).join(name);
         let text = fs::read_to_string(directory.join(SETTINGS))?;
         let lines = text.lines().filter_map(|line| line.split_once('='));
-        let settings: BTreeMap<_, _> =
-            lines.map(|(key, value)| (key.to_owned(), value.trim_matches('"').to_owned())).collect();
+        let settings: BTreeMap<_, _> = lines.map(|(key, value)| (key.to_owned(), unquote(value).to_owned())).collect();
         let runtime = match settings.get("RUNTIME").map(String::as_str) {
             Some("go") => Runtime::Go,
             Some("java") => Runtime::Java,
@@ -104,12 +103,21 @@ impl Pair {
     }
 
     pub(super) fn has(&self, variant: Variant) -> bool {
-        variant == Variant::Fixed || self.finds.is_some()
+        variant == Variant::Fixed || if self.group == Group::Incidents { &self.fix } else { &self.finds }.is_some()
     }
 
     /// Returns a value of `bug.env`, or an empty string.
     pub(super) fn setting(&self, key: &str) -> &str {
         self.settings.get(key).map_or("", String::as_str)
+    }
+
+    /// Returns the options of `kubectl soak test`. No value has a space.
+    pub(super) fn options(&self) -> Vec<String> {
+        let path = Some(self.setting("ROUTE"))
+            .filter(|route| !route.is_empty())
+            .into_iter()
+            .flat_map(|route| ["--path", route]);
+        path.chain(self.setting("OPTIONS").split_whitespace().map(unquote)).map(String::from).collect()
     }
 
     /// Returns the directory of the program, which the pairs of a group can share.
@@ -148,6 +156,10 @@ impl Pair {
         self.finds.as_ref().is_some_and(|pattern| pattern.is_match(sentence))
             && self.setting("FAULT").split(" or ").any(|fault| sentence.to_lowercase().contains(fault))
     }
+}
+
+fn unquote(text: &str) -> &str {
+    ["\"", "'"].iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote)).unwrap_or(text)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ fn track(minutes: u32, value: impl Fn(f64) -> f64) -> Track {
 }
 
 fn series(resource: Resource, total: Track) -> ResourceSeries {
-    ResourceSeries { resource, total, limit: None, sites: Vec::new(), gap: None }
+    ResourceSeries { resource, total, limit: None, sites: Vec::new(), gap: None, has_had_peer: false }
 }
 
 fn site(name: &str, is_generic: bool, track: Track) -> Site {

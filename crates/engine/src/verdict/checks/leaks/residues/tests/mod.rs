@@ -146,6 +146,7 @@ fn add(reading: &Reading, inspection: &mut Inspection, readings: &mut Readings) 
             limit: None,
             sites: Vec::new(),
             gap: None,
+            has_had_peer: false,
         }),
     };
     series.total.record(reading.at, reading.total);
