@@ -2698,6 +2698,34 @@ spec:
                           minimum: 0.0
                           nullable: true
                           type: integer
+                        mixUps:
+                          description: Responses of a burst that had the data of another URL.
+                          nullable: true
+                          properties:
+                            at:
+                              default: 0
+                              description: Time of the response in milliseconds since 1970.
+                              format: int64
+                              type: integer
+                            count:
+                              default: 0
+                              description: Number of responses.
+                              minimum: 0.0
+                              type: integer
+                            fields:
+                              description: Some fields with that data. A body without JSON has none.
+                              items:
+                                type: string
+                              type: array
+                            otherUrl:
+                              default: ''
+                              description: Path and query to which the data belongs.
+                              type: string
+                            url:
+                              default: ''
+                              description: Path and query of the request.
+                              type: string
+                          type: object
                         packets:
                           description: Number of packets that a `network` fault has seen. Without any, the fault had no effect.
                           minimum: 0.0

@@ -10,6 +10,7 @@ pub mod load;
 pub mod release;
 pub mod search;
 pub mod window;
+pub mod writes;
 
 mod change;
 mod change_points;

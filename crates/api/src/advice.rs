@@ -36,6 +36,7 @@ pub enum TestOption {
     Accept,
     AllowMovingTags,
     BasePath,
+    Body,
     Container,
     Duration,
     Exclude,
@@ -63,6 +64,7 @@ pub enum TestOption {
     Strict,
     TokenFrom,
     WorkerLabel,
+    Write,
 }
 
 impl TestOption {

@@ -29,6 +29,9 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
     found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
     found.extend(rejected_requests(run));
     found.extend(unchecked_responses(run));
+    if run.is_judged() {
+        found.extend(rules::wrong_writes::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
+    }
     if run.is_judged()
         && let Some(lifecycle) = &run.incidents.lifecycle
     {

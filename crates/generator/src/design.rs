@@ -8,6 +8,7 @@ use crate::{
     ports::{self, NoPort},
     quota,
     release::Release,
+    requests::Requests,
     selection::{self, Selection},
     timetable::Timetable,
     traffic::{NoLoad, Request, Traffic},
@@ -322,6 +323,11 @@ impl<'a> Design<'a> {
         }
     }
 
+    /// Returns the requests if the load has writes that it reads back.
+    pub(crate) fn writes(&self) -> Option<&Requests> {
+        self.traffic.as_ref().ok()?.writes()
+    }
+
     /// Returns whether the load checks what its responses contain.
     pub(crate) fn checks_responses(&self) -> bool {
         let requests =
@@ -373,6 +379,9 @@ fn choose_traffic(
         _ if options.rate == Some(0) => Err(NoLoad::Unwanted),
         Err(problem) if !options.paths.is_empty() => {
             return Err(Refusal::invalid(TestOption::Path, problem.describe()));
+        }
+        Err(problem) if options.write.is_some() => {
+            return Err(Refusal::invalid(TestOption::Write, problem.describe()));
         }
         Err(problem) if workload.description.is_some() => {
             return Err(Refusal::invalid(TestOption::Openapi, problem.describe()));

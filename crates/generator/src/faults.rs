@@ -15,6 +15,9 @@ use soak_api::{
 pub(crate) const NETWORK_FAULTS: &str = "the network faults";
 pub(crate) const ENABLE_HELPERS: &str = "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts, and to admit its privileged helpers";
 
+/// Number of the short stalls of a soak with writes.
+const SHORT_STALLS: u64 = 3;
+
 /// Part that a soak leaves out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Omission {
@@ -113,6 +116,8 @@ pub(crate) struct Faults {
     pub(crate) restart: Option<&'static Experiment>,
     pub(crate) kill: Option<&'static Experiment>,
     pub(crate) lifecycle: Option<&'static Experiment>,
+    /// Number of short stalls after the long one. A long one outlasts most retries, which then can't store a write twice.
+    pub(crate) short_stalls: u64,
     /// Selected ones that the soak can't have, and what the others can't show.
     pub(crate) omitted: Vec<Omission>,
 }
@@ -135,6 +140,11 @@ impl Faults {
                 Some((_, group)) => group.push(experiment),
                 None => obstacles.push((obstacle, vec![experiment])),
             }
+        }
+        if traffic.is_ok_and(|traffic| traffic.writes().is_some())
+            && faults.repeated.iter().any(|it| it.kind == ExperimentKind::Stall)
+        {
+            faults.short_stalls = SHORT_STALLS;
         }
         for (mut obstacle, group) in obstacles {
             if obstacle.part.is_empty() {

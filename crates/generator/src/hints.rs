@@ -10,7 +10,7 @@ use crate::{
     slips::give_values,
     timetable::{Outages, Timetable},
     traffic::{NoLoad, Request, Traffic},
-    weaknesses,
+    weaknesses, writes,
     yaml::on_one_line,
 };
 use soak_api::{
@@ -154,7 +154,8 @@ impl Design<'_> {
             command: None,
             base_command: None,
         };
-        plan.digest = Some(self.digest(&plan, &requests));
+        let writes = self.writes().into_iter().flat_map(|requests| &requests.writes).map(|write| write.title.clone());
+        plan.digest = Some(self.digest(&plan, &requests.into_iter().chain(writes).collect::<Vec<_>>()));
         plan
     }
 
@@ -191,6 +192,13 @@ impl Design<'_> {
             // It is among the parts that are left out.
             (None, Err(NoLoad::NoPort(_))) => None,
         });
+        if self.options.write.is_some() && self.writes().is_none() && self.has_load() {
+            lines.push(self.word(&advice![
+                "Warning: the test can neither check nor delete these writes. For that, put {token} into ",
+                TestOption::Body,
+                "."
+            ]));
+        }
         if self.has_default_path() {
             lines.push(self.word(&advice![
                 "That path tests little of the application. Name the requests of your users with ",
@@ -308,6 +316,9 @@ impl Design<'_> {
         if workload.script.is_some() {
             actions.push("runs your script".to_owned());
         }
+        actions.extend(
+            self.writes().into_iter().flat_map(|requests| writes::describe(requests, self.times.total_seconds)),
+        );
         if self.has_own_service() {
             actions.push("creates a Service for that time, which selects only these pods".into());
         }

@@ -30,6 +30,7 @@ mod timetable;
 mod traffic;
 mod weaknesses;
 mod workload;
+mod writes;
 pub mod yaml;
 
 use design::Design;

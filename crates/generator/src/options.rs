@@ -6,7 +6,7 @@ use crate::{
     Refusal, TestOptions, Workload,
     requests::{Varying, find_placeholders},
     selection::{self, Selection},
-    slips,
+    slips, writes,
 };
 use soak_api::spec::{
     criteria::MAX_ACCEPTED_CHANGES,
@@ -66,6 +66,10 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
             format!("must be at most {MAX_STATUSES} statuses from 300 to 499"),
         ));
     }
+    if options.body.is_some() && options.write.is_none() {
+        return Err(Refusal::invalid(TestOption::Body, advice!["requires ", TestOption::Write]));
+    }
+    writes::parse(options)?;
     Selection::new(&options.faults, false).resolve()?;
     slips::check(options)
 }
@@ -76,6 +80,7 @@ pub fn check_test(test: &TestSpec) -> Result<(), Refusal> {
     let (has_openapi, has_script) = (openapi.is_some(), k6.is_some() || locust.is_some());
     let of_requests = [
         (TestOption::Path, !options.paths.is_empty()),
+        (TestOption::Write, options.write.is_some()),
         (TestOption::Rate, options.rate.is_some()),
         (TestOption::ExpectStatus, !options.expected_status.is_empty()),
         (TestOption::TokenFrom, options.token_from.is_some()),
@@ -148,7 +153,7 @@ pub(crate) trait OptionsExt {
 
 impl OptionsExt for TestOptions {
     fn has_paths(&self, workload: &Workload) -> bool {
-        !self.paths.is_empty() || workload.description.is_some()
+        !self.paths.is_empty() || self.write.is_some() || workload.description.is_some()
     }
 
     fn values_of(&self, name: &str) -> Option<Varying> {

@@ -57,6 +57,7 @@ impl Design<'_> {
             | PartKind::OldAgain
             | PartKind::Comparison
             | PartKind::Responses
+            | PartKind::Writes
             | PartKind::Between
             | PartKind::Idle => self.with_own_duration(&self.selection),
         }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::LazyLock};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use regex::Regex;
 
-use crate::{Refusal, TestOptions, options::OptionsExt};
+use crate::{Refusal, TestOptions, options::OptionsExt, writes::Write};
 use soak_analysis::load::MAX_NAMES;
 use soak_api::{advice::TestOption, text};
 use soak_load_config::escape;
@@ -59,6 +59,7 @@ pub(crate) struct HttpRequest {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Requests {
     pub(crate) all: Vec<HttpRequest>,
+    pub(crate) writes: Vec<Write>,
     pub(crate) variables: Vec<(String, Varying)>,
     reserved: Vec<String>,
     /// Names of the placeholders in queries that have no value.
@@ -79,6 +80,18 @@ impl Requests {
         let mut candidates = [start.to_owned()].into_iter().chain((2..100).map(|number| format!("{start}-{number}")));
         let is_free = |name: &String| !self.reserved.contains(name) && self.all.iter().all(|known| known.name != *name);
         candidates.find(is_free).unwrap_or_default()
+    }
+
+    /// Adds a write, and makes its name valid and unique.
+    pub(crate) fn add_write(&mut self, write: Write) {
+        let name = self.find_name(&write.name);
+        self.reserve(name.clone());
+        self.writes.push(Write { name, ..write });
+    }
+
+    /// Returns the number of requests and writes, which share one limit.
+    pub(crate) const fn count(&self) -> usize {
+        self.all.len() + self.writes.len()
     }
 
     /// Keeps a name from being used.

@@ -22,10 +22,8 @@ static SLIPS: LazyLock<[(Regex, Advise); 6]> = LazyLock::new(|| {
     let slips: [(&str, Advise); 6] = [
         (r"^/?(?i:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\s+(/\S*)", |path| {
             advice![
-                format!("must have no method, as in {path}; the load sends GET, and other methods need "),
-                TestOption::Openapi,
-                " with ",
-                TestOption::Methods
+                format!("must have no method, as in {path}; the load sends GET, and a write needs "),
+                TestOption::Write
             ]
         }),
         (r"^/?(?i:https?)://[^/]*(/.*)?$", |_| {

@@ -8,6 +8,7 @@ mod namespaces;
 mod ordinary_setups;
 mod outages;
 mod snapshots;
+mod writes;
 
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use serde::de::DeserializeOwned;

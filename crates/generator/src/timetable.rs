@@ -34,6 +34,8 @@ const REPETITIONS: u64 = 3;
 /// Number of dependencies that fail alone in a short soak, and the duration in seconds from which a soak is long.
 pub(crate) const FEW_OUTAGES: u64 = 3;
 const LONG_SECONDS: u64 = 3_600;
+/// Time that a short stall needs with its recovery, in seconds.
+const SHORT_STALL_SECONDS: u64 = 15;
 /// Time that an outage needs for its start and for the recovery, in seconds.
 const OUTAGE_OVERHEAD: u64 = 12;
 
@@ -111,7 +113,10 @@ impl Needs {
         let cycle = clients + network + if network == 0 { 0 } else { RECONNECT_SECONDS };
         let pause = if cycle == 0 { 0 } else { PAUSE_SECONDS };
         let disruption = if is_release && !faults.replaces_pods() { 0 } else { DISRUPTION_SECONDS };
-        let fixed = periods.count * periods.preparation_seconds + pause + disruption;
+        let fixed = periods.count * periods.preparation_seconds
+            + pause
+            + disruption
+            + faults.short_stalls * SHORT_STALL_SECONDS;
         let calm = if is_release { periods.count * periods.usual_seconds } else { UNBROKEN_SECONDS - clients };
         Self { periods, clients, network, cycle, fixed, calm }
     }
@@ -224,7 +229,7 @@ impl Timetable {
 }
 
 fn max_cycles(faults: &Faults, outages: u64) -> u64 {
-    (MAX_NETWORK_FAULTS - outages)
+    (MAX_NETWORK_FAULTS - outages - faults.short_stalls)
         .checked_div(faults.network().len() as u64)
         .map_or(MAX_CYCLES, |times| times - REPETITIONS)
 }

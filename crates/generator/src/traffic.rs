@@ -10,6 +10,7 @@ use crate::{
     options::OptionsExt,
     ports::{NoPort, Port, Protocol},
     requests::{Expectation, HttpRequest, MAX_REQUESTS, Requests, encode_path},
+    writes::{self, Named},
 };
 use soak_api::{
     advice,
@@ -93,8 +94,8 @@ impl Traffic {
         let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
         let (mut requests, omissions) = read_requests(options, description)?;
         let request = match protocol {
-            Protocol::Tcp if requests.all.is_empty() => Request::Tcp,
-            Protocol::Grpc if requests.all.is_empty() => {
+            Protocol::Tcp if requests.count() == 0 => Request::Tcp,
+            Protocol::Grpc if requests.count() == 0 => {
                 let service = grpc.and_then(|probe| probe.service.as_deref()).filter(|name| !name.is_empty());
                 let body = service.map(|name| json!({"service": name}).to_string());
                 Request::Grpc { body, is_known: http.is_some() || grpc.is_some() }
@@ -162,6 +163,11 @@ impl Traffic {
         if let Request::Http { requests, .. } = &self.request { Some(requests) } else { None }
     }
 
+    /// Returns the requests if some of them are writes that are read back.
+    pub(crate) fn writes(&self) -> Option<&Requests> {
+        self.http_requests().filter(|requests| !requests.writes.is_empty())
+    }
+
     /// Returns whether the faults of clients can repeat a request, which they do only with `GET` and `HEAD`.
     pub(crate) fn has_safe_request(&self) -> bool {
         let Request::Http { requests, .. } = &self.request else { return true };
@@ -171,13 +177,18 @@ impl Traffic {
 
 /// Returns the requests that the user has chosen.
 fn read_requests(options: &TestOptions, description: Option<&Document>) -> Result<(Requests, Omissions), Refusal> {
-    if options.paths.len() > MAX_REQUESTS {
+    if options.paths.len() + usize::from(options.write.is_some()) > MAX_REQUESTS {
         return Err(Refusal::invalid(TestOption::Path, format!("a load has at most {MAX_REQUESTS} requests")));
     }
     let mut requests = Requests::default();
     for path in &options.paths {
         let is_only = options.paths.len() == 1 && description.is_none();
         requests.add_path(&if is_only { ONLY_NAME.into() } else { format!("GET {path}") }, path, options)?;
+    }
+    match writes::parse(options)? {
+        Some(Named::Checked(write)) => requests.add_write(write),
+        Some(Named::Unchecked(request)) => requests.add(request),
+        None => {}
     }
     let Some(document) = description else {
         return match options.parameters.iter().find(|it| !options.is_in_path(&it.name)) {
@@ -186,7 +197,7 @@ fn read_requests(options: &TestOptions, description: Option<&Document>) -> Resul
         };
     };
     let omissions = openapi::add_requests(document, options, &mut requests)?;
-    if requests.all.is_empty() {
+    if requests.count() == 0 {
         let reasons = Advice::join(omissions.keys().map(|it| it.reason.clone()).take(3), "; ");
         let cause = if omissions.is_empty() { "the document has no paths".into() } else { reasons };
         return Err(Refusal::invalid(TestOption::Openapi, advice!["no operation can be sent: ", cause]));

@@ -136,6 +136,8 @@ pub struct BuiltIn {
     /// Time in which a worker learns what the responses contain, in order to check the later ones. Unset without these checks.
     #[serde(default)]
     pub learning_time: Option<Duration>,
+    #[serde(default)]
+    pub writes: Option<Writes>,
 }
 
 impl BuiltIn {
@@ -160,6 +162,7 @@ impl BuiltIn {
             max_in_flight: 1_000,
             connection_lifetime: DEFAULT_CONNECTION_LIFETIME,
             learning_time: None,
+            writes: None,
         }
     }
 }
@@ -203,6 +206,35 @@ pub struct Request {
     pub expected_status: Vec<u16>,
     pub allows_client_errors: bool,
     pub body_contains: Option<String>,
+}
+
+/// Writes that the first worker sends in turn, and reads back.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Writes {
+    pub requests: Vec<Write>,
+    /// Time between two writes.
+    pub interval: Duration,
+    /// Number of writes of the whole load.
+    pub limit: u32,
+    /// Age at which a write is read again, and from which one that is missing can be lost.
+    pub audit_age: Duration,
+}
+
+impl Writes {
+    /// Usual value of [`audit_age`](Self::audit_age).
+    pub const AUDIT_AGE: Duration = Duration::from_secs(60);
+}
+
+/// Request that creates an item, and the paths of that item on the same server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Write {
+    /// Request with a placeholder for the token in its body, and with `PUT` also in its URL.
+    pub request: Request,
+    pub read_path: String,
+    pub list_path: Option<String>,
+    pub deletes: bool,
 }
 
 /// Value that changes with each request.

@@ -13,7 +13,7 @@ mod template;
 pub use calls::{GrpcRequest, HttpRequest, Parsed, TcpRequest, check_request};
 pub use config::{
     Auth, BuiltIn, Config, DEFAULT_CONNECTION_LIFETIME, Generator, K6, Locust, OAuth2, Protocol, Request, Script, Text,
-    Tls, Variable,
+    Tls, Variable, Write, Writes,
 };
 pub use dose::{Behavior, Dose};
 pub use error::RequestError;

@@ -33,6 +33,11 @@ loads:
         serverName: shop.example.com
         insecureSkipVerify: false
       checkResponses: true
+      writes:
+        interval: 1s
+        limit: 5000
+        requests:
+          - {name: note, url: "https://shop/notes", body: '{"text": "{token}"}', readPath: "/notes/{id}", listPath: /notes, delete: true}
       protocol: HTTP2
       timeout: 2s
       maxInFlight: 200

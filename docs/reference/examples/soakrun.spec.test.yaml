@@ -12,6 +12,8 @@ test:
   rate: 100
   paths: ["/items/{id}"]
   parameters: [{name: id, value: 1..100}]
+  write: POST /notes
+  body: '{"text": "{token}"}'
   openapi:
     path: /openapi.json
     # configMapKeyRef: {name: shop-api, key: openapi.json}

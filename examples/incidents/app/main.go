@@ -23,6 +23,8 @@ var programs = map[string]func(*http.ServeMux){
 	"users":           users,
 	"report-shop":     reportShop,
 	"rows":            rows,
+	"notes":           notes,
+	"store":           store,
 }
 
 func main() {

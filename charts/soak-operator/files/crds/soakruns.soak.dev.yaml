@@ -2975,6 +2975,9 @@ spec:
                               - tokenUrl
                               type: object
                           type: object
+                        checkResponses:
+                          description: Whether to find responses to `GET` that have the data of another URL, or that a network fault leaves empty. The workers learn what is normal in their first 45s, which must be free of such faults. They repeat a few values of `random` and `values` for that.
+                          type: boolean
                         connectionLifetime:
                           description: Maximum age of a connection. Defaults to 30s. The workers also replace 30 connections per second, so that all pods of a Service get requests. A longer time than the default turns that off.
                           maxLength: 32
@@ -3295,6 +3298,66 @@ spec:
                             type: object
                           maxItems: 16
                           type: array
+                        writes:
+                          description: Writes that are read back, in addition to `rate`.
+                          nullable: true
+                          properties:
+                            interval:
+                              description: Time between two writes, at least 100ms. Defaults to 333ms.
+                              maxLength: 32
+                              nullable: true
+                              type: string
+                            limit:
+                              description: Maximum number of writes. Defaults to 10,000.
+                              maximum: 1000000.0
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            requests:
+                              description: Requests that create an item. They take turns.
+                              items:
+                                description: Request that creates an item, and the paths of that item.
+                                properties:
+                                  body:
+                                    description: Body in which `{token}` stands for the unique string.
+                                    maxLength: 65536
+                                    minLength: 1
+                                    type: string
+                                  delete:
+                                    description: Whether a `DELETE` of `readPath` removes the item afterward. Defaults to true.
+                                    nullable: true
+                                    type: boolean
+                                  listPath:
+                                    description: Path of the list in which duplicates show.
+                                    maxLength: 2048
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
+                                  name:
+                                    description: Name of the request.
+                                    type: string
+                                  readPath:
+                                    description: Path that returns the item, with `{id}` for its ID.
+                                    maxLength: 2048
+                                    minLength: 1
+                                    type: string
+                                  url:
+                                    description: URL of a `POST`. If it has `{token}`, the method is `PUT`.
+                                    maxLength: 2048
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - body
+                                - name
+                                - readPath
+                                - url
+                                type: object
+                              maxItems: 8
+                              minItems: 1
+                              type: array
+                          required:
+                          - requests
+                          type: object
                       required:
                       - requests
                       type: object
@@ -6191,6 +6254,9 @@ spec:
                                         - tokenUrl
                                         type: object
                                     type: object
+                                  checkResponses:
+                                    description: Whether to find responses to `GET` that have the data of another URL, or that a network fault leaves empty. The workers learn what is normal in their first 45s, which must be free of such faults. They repeat a few values of `random` and `values` for that.
+                                    type: boolean
                                   connectionLifetime:
                                     description: Maximum age of a connection. Defaults to 30s. The workers also replace 30 connections per second, so that all pods of a Service get requests. A longer time than the default turns that off.
                                     maxLength: 32
@@ -6511,6 +6577,66 @@ spec:
                                       type: object
                                     maxItems: 16
                                     type: array
+                                  writes:
+                                    description: Writes that are read back, in addition to `rate`.
+                                    nullable: true
+                                    properties:
+                                      interval:
+                                        description: Time between two writes, at least 100ms. Defaults to 333ms.
+                                        maxLength: 32
+                                        nullable: true
+                                        type: string
+                                      limit:
+                                        description: Maximum number of writes. Defaults to 10,000.
+                                        maximum: 1000000.0
+                                        minimum: 1.0
+                                        nullable: true
+                                        type: integer
+                                      requests:
+                                        description: Requests that create an item. They take turns.
+                                        items:
+                                          description: Request that creates an item, and the paths of that item.
+                                          properties:
+                                            body:
+                                              description: Body in which `{token}` stands for the unique string.
+                                              maxLength: 65536
+                                              minLength: 1
+                                              type: string
+                                            delete:
+                                              description: Whether a `DELETE` of `readPath` removes the item afterward. Defaults to true.
+                                              nullable: true
+                                              type: boolean
+                                            listPath:
+                                              description: Path of the list in which duplicates show.
+                                              maxLength: 2048
+                                              minLength: 1
+                                              nullable: true
+                                              type: string
+                                            name:
+                                              description: Name of the request.
+                                              type: string
+                                            readPath:
+                                              description: Path that returns the item, with `{id}` for its ID.
+                                              maxLength: 2048
+                                              minLength: 1
+                                              type: string
+                                            url:
+                                              description: URL of a `POST`. If it has `{token}`, the method is `PUT`.
+                                              maxLength: 2048
+                                              minLength: 1
+                                              type: string
+                                          required:
+                                          - body
+                                          - name
+                                          - readPath
+                                          - url
+                                          type: object
+                                        maxItems: 8
+                                        minItems: 1
+                                        type: array
+                                    required:
+                                    - requests
+                                    type: object
                                 required:
                                 - requests
                                 type: object
@@ -10087,6 +10213,11 @@ spec:
                     maxLength: 2048
                     nullable: true
                     type: string
+                  body:
+                    description: Body of that request, in which `{token}` stands for a unique string.
+                    maxLength: 4096
+                    nullable: true
+                    type: string
                   container:
                     description: Container of the application. Defaults to the one that serves the clients, or that has the repository of the new image.
                     maxLength: 63
@@ -10247,7 +10378,7 @@ spec:
                     nullable: true
                     type: string
                   methods:
-                    description: Methods of the operations of the OpenAPI spec that the load sends. Defaults to GET,HEAD.
+                    description: Methods of the operations of the OpenAPI spec that the load sends. With POST or PUT, it reads its writes back. Defaults to GET,HEAD.
                     items:
                       description: Method of HTTP.
                       enum:
@@ -10408,6 +10539,11 @@ spec:
                     - kind
                     - name
                     type: object
+                  write:
+                    description: Request that creates an item, such as "POST /items" or "PUT /items/{token}". The test reads each item back, and deletes it.
+                    maxLength: 2048
+                    nullable: true
+                    type: string
                 required:
                 - workloadRef
                 type: object

@@ -7,11 +7,14 @@ use super::{
     facts::{self, Fact},
     known::{Difference, Samples},
 };
-use crate::load::{Tick, TimeSpan};
+use crate::{
+    load::{Tick, TimeSpan},
+    writes::Tokens,
+};
 
 /// Number of responses from which a URL has facts.
 pub const MIN_SAMPLES: u32 = 5;
-/// Time before and after a mix-up in which both URLs must respond normally. Data that has moved stays at its new place.
+/// Longest time between the normal responses of both URLs before a mix-up and those after it. Data that has moved stays at its new place.
 const WINDOW: i64 = 30_000;
 /// Time without an empty response after which the data of a URL has returned. Only one of its pods may have lost it.
 const RETURN_TIME: i64 = 10_000;
@@ -59,6 +62,8 @@ pub struct Checker {
 struct Url {
     name: String,
     samples: Samples,
+    /// Whether a response has had one of the load's own writes, which change it all the time.
+    has_writes: bool,
     facts: Vec<Fact>,
     /// Number of the facts that no other URL has.
     own_facts: usize,
@@ -72,6 +77,8 @@ struct Url {
 /// Response with the data of another URL.
 struct Suspect {
     urls: [UrlId; 2],
+    /// Time of the earlier one of their last normal responses.
+    normal_at: i64,
     /// Those that haven't responded normally since.
     awaited: Vec<UrlId>,
     mix_up: MixUps,
@@ -109,6 +116,7 @@ impl Checker {
 
     /// Adds a successful response from a time without faults.
     pub fn learn(&mut self, id: UrlId, body: &[u8], now: i64) {
+        self.urls[id.0].has_writes |= Tokens::is_in(body);
         self.urls[id.0].samples.add(&facts::read(body), now);
     }
 
@@ -120,7 +128,7 @@ impl Checker {
         let is_unique = |hash: u64| usual.get(usual.partition_point(|it| *it < hash) + 1) != Some(&hash);
         for (index, url) in self.urls.iter_mut().enumerate() {
             let samples = std::mem::take(&mut url.samples);
-            if samples.count < MIN_SAMPLES {
+            if samples.count < MIN_SAMPLES || url.has_writes {
                 continue;
             }
             (url.facts, url.normal_at) = (samples.stable().collect(), Some(samples.latest_at));
@@ -142,7 +150,7 @@ impl Checker {
         if self.urls[id.0].facts.is_empty() {
             return Outcome::default();
         }
-        self.suspects.retain(|suspect| now - suspect.mix_up.at <= WINDOW);
+        self.suspects.retain(|suspect| now - suspect.normal_at <= WINDOW);
         let found = facts::read(body);
         let Difference { missing, is_similar, is_empty } = Difference::new(&self.urls[id.0].facts, &found);
         let lacks_own_fact = missing.iter().any(|fact| self.owners.contains_key(&fact.hash));
@@ -180,15 +188,15 @@ impl Checker {
     }
 
     fn suspect(&mut self, urls: [UrlId; 2], body: &[u8], now: i64) {
-        let was_normal = |id: &UrlId| self.urls[id.0].normal_at.is_some_and(|at| now - at <= WINDOW);
-        if !urls.iter().all(was_normal) || self.suspects.len() == MAX_SUSPECTS {
+        let normal_at = urls.iter().map(|id| self.urls[id.0].normal_at).min().flatten();
+        let Some(normal_at) = normal_at.filter(|at| now - at <= WINDOW && self.suspects.len() < MAX_SUSPECTS) else {
             return;
-        }
+        };
         let fields = facts::name_fields(body, |fact| self.owners.get(&fact.hash) == Some(&urls[1]));
         let fields = fields.iter().take(MixUps::MAX_FIELDS).map(|field| Tick::cut_name(field).to_owned()).collect();
         let [url, other_url] = urls.map(|id| self.name(id).to_owned());
         let mix_up = MixUps { count: 1, at: now, url, other_url, fields };
-        self.suspects.push(Suspect { urls, awaited: urls.into(), mix_up });
+        self.suspects.push(Suspect { urls, normal_at, awaited: urls.into(), mix_up });
     }
 
     /// Returns the suspects that have only waited for a normal response of a URL.

@@ -54,7 +54,7 @@ impl Samples {
 /// Way in which a response differs from the stable facts of its URL.
 pub(super) struct Difference {
     pub missing: Vec<Fact>,
-    /// Whether more than half of the facts are there.
+    /// Whether the response has more than half of the facts.
     pub is_similar: bool,
     /// Whether the others are gone with next to nothing in their places.
     pub is_empty: bool,

@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{FailureMessages, MAX_NAMES, MAX_THRESHOLDS, Tally, Threshold, Warning, is_default};
-use crate::{content::Content, release::Responses};
+use crate::{content::Content, release::Responses, writes::WriteTick};
 
 /// Requests of one worker that have ended within about a second. Times are milliseconds since 1970, by the clock of the worker's node.
 ///
@@ -29,6 +29,9 @@ pub struct Tick {
     pub responses: BTreeMap<String, Responses>,
     /// Checks of the content of the responses. Only set if the load asks for them.
     pub content: Option<Box<Content>>,
+    /// Writes that the worker reads back, by their names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub writes: BTreeMap<String, WriteTick>,
     /// First redirect or client error with which a request has succeeded, by the name of that request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tolerated: BTreeMap<String, Tolerated>,
@@ -189,11 +192,12 @@ impl Tick {
         let mut names = self.requests.keys().chain(causes).chain(self.thresholds.keys()).chain(conditions.clone());
         let mut times = [self.from, self.until].into_iter().chain(self.failing.into_iter().flat_map(<[i64; 2]>::from));
         let failure = if let Some(End::Failed(message)) = &self.end { Some(message) } else { None };
-        self.requests.len().max(self.responses.len()) <= MAX_NAMES + 1
+        self.requests.len().max(self.responses.len()).max(self.writes.len()) <= MAX_NAMES + 1
             && self.responses.iter().all(|(name, it)| name.len() <= Self::MAX_NAME_BYTES && it.is_valid())
             && conditions.count().max(self.thresholds.len()) <= MAX_THRESHOLDS
             && self.thresholds.values().all(Threshold::is_valid)
             && self.messages.is_valid()
+            && self.writes.values().all(WriteTick::is_valid)
             && self.content.iter().all(|content| content.is_valid())
             && self
                 .tolerated

@@ -8,7 +8,11 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, SectionKind};
-use crate::{findings::ContentResults, format, spec::load::GeneratorKind};
+use crate::{
+    findings::{ContentResults, WriteResults},
+    format,
+    spec::load::GeneratorKind,
+};
 use soak_analysis::load::{FailureMessages, OTHER, Tally, Threshold, TimeSpan, Timeline, Totals, Warning, select};
 
 /// Maximum number of faults in a section for which the effect on a load is measured.
@@ -233,6 +237,27 @@ pub struct FaultWindow {
     pub was_unanswered: bool,
 }
 
+/// Time in which the run has disturbed the service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LoadDisturbance {
+    /// Fault as `PHASE/STEP`, or a phase.
+    pub name: String,
+    /// Start and end so far.
+    pub time: TimeSpan,
+    /// Pods that it replaces.
+    pub replaces: Replaced,
+}
+
+/// Pods that a disturbance replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the names say it all")]
+pub enum Replaced {
+    NoPod,
+    SomePods,
+    AllPods,
+}
+
 /// Time in which at least one worker has reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -296,6 +321,12 @@ pub struct LoadStatus {
     /// Content of the responses. Unset without `checkResponses`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<Box<ContentResults>>,
+    /// Writes that are read back, by their names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub writes: BTreeMap<String, WriteResults>,
+    /// Latest faults and replacements of pods. The fate of a write can show long after its section. Only set for a load with writes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disturbances: Vec<LoadDisturbance>,
     /// Thresholds of a k6 script with their samples, by metric.
     pub thresholds: BTreeMap<String, Threshold>,
     /// Time that these samples cover.
@@ -312,6 +343,12 @@ impl LoadStatus {
     /// Returns the time by which thresholds divide a counter. Version 0.1.0 has only stored the mean time of the workers.
     pub fn threshold_seconds(&self) -> f64 {
         (self.sampled.milliseconds as f64 / 1e3).max(self.totals.seconds(self.workers))
+    }
+
+    /// Returns whether more time can tell if the data of empty responses or of writes comes back.
+    pub fn misses_data(&self) -> bool {
+        self.content.as_ref().is_some_and(|it| it.awaits_return())
+            || self.writes.values().any(|writes| writes.missing > 0)
     }
 
     /// Returns the number of workers that send requests.

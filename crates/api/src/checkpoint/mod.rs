@@ -53,7 +53,8 @@ pub use inspection::{
     SmallestLeak, Track, Unmeasured,
 };
 pub use load::{
-    Activation, FaultWindow, LoadAttempt, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, SampledTime, Slot, Worker,
+    Activation, FaultWindow, LoadAttempt, LoadDisturbance, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Replaced,
+    SampledTime, Slot, Worker,
 };
 pub use load_health::{Denial, LoadHealth, LoadSecond, NormalOperation, SecondCounts};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS, WorkloadState};

@@ -28,6 +28,9 @@ pub struct ContentResults {
     pub mix_ups: Option<MixUps>,
     /// Fault as `PHASE/STEP`, or else the phase, in which the first of them has occurred.
     pub mix_ups_during: Option<String>,
+    /// Time of the first empty response during the latest fault that had one, by the name of its request.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub empty_since: BTreeMap<String, DateTime<Utc>>,
     /// Empty responses by the name of their request.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub empty: BTreeMap<String, EmptyResponses>,
@@ -45,7 +48,7 @@ pub struct EmptyResponses {
     /// First 16 faults as `PHASE/STEP` that had some, the latest one last.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// Time of the latest one during a fault.
+    /// Time of the latest one that any fault has had.
     pub last_at: Option<DateTime<Utc>>,
     /// Responses that stayed empty after a fault.
     pub lasting: Option<LastingEmptiness>,

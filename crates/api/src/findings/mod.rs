@@ -10,6 +10,7 @@ mod incidents;
 mod lifecycle;
 mod outage;
 mod restart;
+mod writes;
 
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
@@ -25,6 +26,7 @@ pub use incidents::{Ending, Fault, FaultResult, Incident, IncidentKind, Incident
 pub use lifecycle::{Files, FirstProcess, KeepAlive, Lifecycle, OversizedHeap, Start, Stop, StopEnd};
 pub use outage::{Outage, OutageGrowth, RequestEffect};
 pub use restart::{ContainerEnd, Probes, Restart, RestartCause};
+pub use writes::{AffectedWrites, WriteResults};
 
 /// Maximum number of findings and gaps in the status, and that of its warnings.
 pub const MAX_STATUS_FINDINGS: usize = 12;
@@ -66,6 +68,12 @@ pub enum FindingKind {
     WrongResponse,
     /// Warning: successful responses are empty while a dependency is down.
     EmptySuccess,
+    /// A write that the service has acknowledged is gone.
+    LostWrite,
+    /// A write was stored several times.
+    DuplicateWrite,
+    /// Warning: a write can't be read right after its success.
+    DelayedWrite,
     /// Warning: the memory grows for as long as a dependency is down.
     GrowingQueue,
     /// Warning: requests wait on dead connections without a timeout.

@@ -133,7 +133,15 @@ pub struct TestOptions {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(range(min = 300, max = 499)))]
     pub expected_status: Vec<u16>,
-    /// Methods of the operations of the OpenAPI spec that the load sends. Defaults to GET,HEAD.
+    /// Request that creates an item, such as "POST /items" or "PUT /items/{token}". The test reads each item back, and deletes it.
+    #[arg(long, value_name = "REQUEST", conflicts_with = "script")]
+    #[schemars(length(max = 2048))]
+    pub write: Option<String>,
+    /// Body of that request, in which `{token}` stands for a unique string.
+    #[arg(long, value_name = "TEXT", requires = "write")]
+    #[schemars(length(max = 4096))]
+    pub body: Option<String>,
+    /// Methods of the operations of the OpenAPI spec that the load sends. With POST or PUT, it reads its writes back. Defaults to GET,HEAD.
     #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]

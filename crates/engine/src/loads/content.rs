@@ -20,10 +20,6 @@ const MIN_TIME: i64 = 5_000;
 const MAX_FAULTS: usize = 16;
 
 impl Fault {
-    fn path(&self) -> String {
-        format!("{}/{}", self.phase, self.step)
-    }
-
     /// Returns whether the fault, or some time after it, overlaps with a period.
     fn reaches(&self, from: i64, until: i64, aftermath: i64) -> bool {
         self.first_from <= until && self.reverted_at.is_none_or(|end| from <= end + aftermath)
@@ -59,7 +55,7 @@ pub(super) fn add(results: &mut ContentResults, tick: &Tick, faults: &[Fault], p
         results.mix_ups = MixUps::sum(results.mix_ups.iter().chain([new]));
     }
     for (name, empty) in &content.empty {
-        if results.empty.len() < MAX_NAMES || results.empty.contains_key(name) {
+        if results.empty.len().max(results.empty_since.len()) <= MAX_NAMES {
             add_empty(results, name, empty, tick, faults, is_disturbed);
         }
     }
@@ -83,16 +79,25 @@ fn add_empty(
         results.empty.entry(name.to_owned()).or_default();
     }
     let is_active = |fault: &&Fault| {
-        let has_lasted = fault.injected_at.is_some_and(|start| start.max(since) + MIN_TIME <= tick.until);
-        fault.cuts_dependency_off() && has_lasted && fault.reverted_at.is_none_or(|end| tick.until <= end)
+        fault.cuts_dependency_off()
+            && fault.injected_at.is_some_and(|start| start <= tick.from)
+            && fault.reverted_at.is_none_or(|end| tick.until <= end)
     };
     let has_begun_in_fault = faults.iter().any(|it| it.cuts_dependency_off() && it.reaches(since, since, 0));
     if let Some(fault) = faults.iter().find(is_active).filter(|_| has_begun_in_fault) {
+        let now = DateTime::from_timestamp_millis(tick.until).unwrap_or_default();
+        let first_in_fault = results.empty_since.entry(name.to_owned()).or_insert(now);
+        if Some(first_in_fault.timestamp_millis()) < fault.injected_at {
+            *first_in_fault = now;
+        }
+        if tick.until - first_in_fault.timestamp_millis() < MIN_TIME {
+            return;
+        }
         let first_at = DateTime::from_timestamp_millis(since);
         let new = || EmptyResponses { url: url.clone(), first_at, ..EmptyResponses::default() };
         let known = results.empty.entry(name.to_owned()).or_insert_with(new);
         if known.first_at.is_some() {
-            known.last_at = DateTime::from_timestamp_millis(tick.until);
+            known.last_at = Some(now);
             known.faults.retain(|path| *path != fault.path());
             known.faults.truncate(MAX_FAULTS - 1);
             known.faults.push(fault.path());

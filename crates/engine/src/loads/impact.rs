@@ -26,6 +26,13 @@ pub(super) struct Fault {
     pub is_examined: bool,
 }
 
+impl Fault {
+    /// Returns the name of the step as `PHASE/STEP`.
+    pub fn path(&self) -> String {
+        format!("{}/{}", self.phase, self.step)
+    }
+}
+
 pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     let Some(section) = &status.current_section else { return Vec::new() };
     let steps = section.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step)));

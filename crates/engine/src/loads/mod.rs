@@ -3,7 +3,8 @@
 //! A load in `spec.loads` and the load of a step differ only in when they are requested ([`Demand`]). [`workers`] keeps the requested
 //! workers running, and [`ticks`] counts what they report. The status stores the results together with the number of each worker's last
 //! tick, so a crash of the operator neither loses nor doubles a request. [`results`] passes them on to records and expressions, and
-//! [`verdict`] judges them. [`operations`] keeps those that the comparison of a release needs, and [`content`] the wrong responses.
+//! [`verdict`] judges them. [`operations`] keeps those that the comparison of a release needs, [`content`] the wrong responses,
+//! and [`writes`] the fates of writes.
 //!
 //! This folder reads the steps in the state of a run, and can end the run. It uses no other folder.
 
@@ -19,6 +20,7 @@ mod scripts;
 mod ticks;
 mod verdict;
 mod workers;
+mod writes;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -287,6 +289,7 @@ fn new_status(plan: &Plan, load: &LoadPlan, is_test: bool) -> LoadStatus {
         expects_no_reply: load.spec.tcp.as_ref().is_some_and(|tcp| tcp.requests.iter().all(|it| it.expect.is_none())),
         health: (is_test || plan.awaits_recovery_of(&load.name)).then(Box::default),
         content: load.spec.checks_responses().then(Box::default),
+        writes: writes::new(load.spec.writes()),
         totals: LoadResults { requests, ..LoadResults::default() },
         ..LoadStatus::default()
     }

@@ -68,7 +68,7 @@ impl Decision<'_, '_> {
                 .requests
                 .iter()
                 .any(|it| it.method.as_deref().is_some_and(|method| !["GET", "HEAD"].contains(&method)));
-            writes || http.variables.iter().any(|variable| variable.counter.is_some())
+            writes || http.writes.is_some() || http.variables.iter().any(|variable| variable.counter.is_some())
         })
     }
 }

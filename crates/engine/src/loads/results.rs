@@ -61,8 +61,7 @@ pub(crate) fn variable(plan: &Plan, status: &RunState, section: &SectionStatus) 
         let by_name = record.selections().map(|(name, it)| (name.clone(), figures(&it.figures, record.seconds)));
         let mut value = figures(&record.total.figures, record.seconds);
         value["dropped"] = record.dropped.into();
-        value["staysEmpty"] =
-            status.load(name).and_then(|it| it.content.as_ref()).is_some_and(|it| it.awaits_return()).into();
+        value["missesData"] = status.load(name).is_some_and(LoadStatus::misses_data).into();
         value["byName"] = by_name.collect::<Map<_, _>>().into();
         (name.clone(), value)
     };

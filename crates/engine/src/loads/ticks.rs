@@ -123,6 +123,7 @@ impl Decision<'_, '_> {
             self.added.last_exception = tick.exception.clone().or(self.added.last_exception.take());
         }
         self.add_warnings(tick);
+        self.add_writes(tick);
         if let Some(results) = &mut self.load.content {
             content::add(results, tick, self.faults, self.phases);
         }

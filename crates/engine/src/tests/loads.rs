@@ -4,7 +4,11 @@ use super::{
     world::{RATE, merge, parse},
     *,
 };
-use soak_analysis::load::{Tally, Tick, cause};
+use soak_analysis::{
+    content::{Content, MixUps},
+    load::{Tally, Tick, cause},
+    writes::{Audit, Fate, WriteTick},
+};
 use soak_api::{Reason, checkpoint::Failure};
 use soak_plan::WorkerState;
 
@@ -101,6 +105,39 @@ fn suspending_aborting_and_deleting_stop_load() {
     assert!(deleted.deleted);
     for world in [world, aborted, deleted] {
         assert_eq!((world.sending_workers(), counted(&world)), (0, world.sent_requests()));
+    }
+}
+
+#[test]
+fn wrong_data_in_last_tick_fails_run() {
+    type Edit = fn(&mut Tick);
+    let edits: [(Edit, &str); 2] = [
+        (
+            |tick| {
+                if tick.end.is_some() {
+                    let mix_ups = Some(MixUps { count: 1, at: tick.from, ..MixUps::default() });
+                    tick.content = Some(Content { compared: 1, mix_ups, ..Content::default() }.into());
+                }
+            },
+            "wrong-response/foreign",
+        ),
+        (
+            |tick| {
+                if tick.end.is_some() {
+                    let audits = vec![Audit { at: tick.from, fate: Fate::Alternating }; 3];
+                    tick.writes.insert("new".into(), WriteTick { acknowledged: 3, audits, ..WriteTick::default() });
+                }
+            },
+            "lost-write",
+        ),
+    ];
+    for (edit, id) in edits {
+        let write = json!({"name": "new", "url": "http://shop/items", "body": "{token}", "readPath": "/items/{id}"});
+        let mut world =
+            World::new(under_load(1, json!({"http": {"checkResponses": true, "writes": {"requests": [write]}}})));
+        world.edit_tick = edit;
+        let status = world.run_for(HOUR);
+        assert_eq!((status.phase, &*status.findings[0].id), (RunPhase::Failed, id), "{}", status.message);
     }
 }
 

@@ -15,6 +15,7 @@ use soak_plan::{
 };
 
 /// Run with a pod whose sockets are sampled every five seconds. Each fault takes three seconds.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent traits of a service")]
 struct Shop {
     world: World,
     readings: Readings,

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 
 use super::checks::leaks;
 use crate::{Context, monitor, signals};
-use soak_api::findings::ContentResults;
+use soak_api::findings::{ContentResults, WriteResults};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
@@ -93,7 +93,17 @@ fn count_events(status: &RunState) -> impl PartialEq + use<> {
     // A finding about an alert names the peers of a fault, which only its result has.
     let ended = steps.clone().filter(|step| step.state == StepState::Failed || fired > 0 && step.state.is_final());
     let diagnoses: Vec<_> = steps.filter_map(|step| step.experiment().diagnosis).collect();
-    (sections, ends, ended.count(), fired, restarts, count_examined(status), diagnoses, count_wrong_responses(status))
+    (
+        sections,
+        ends,
+        ended.count(),
+        fired,
+        restarts,
+        count_examined(status),
+        diagnoses,
+        count_wrong_responses(status),
+        count_wrong_writes(status),
+    )
 }
 
 /// Returns a number that grows with each kind of wrong responses.
@@ -104,6 +114,16 @@ fn count_wrong_responses(status: &RunState) -> usize {
         usize::from(content.mix_ups.is_some()) + empty.sum::<usize>()
     };
     status.loads.iter().filter_map(|load| load.content.as_deref()).map(count).sum()
+}
+
+/// Returns a number that changes with each kind of wrong writes.
+fn count_wrong_writes(status: &RunState) -> usize {
+    let count = |writes: &WriteResults| {
+        let all =
+            [writes.certain_losses(), writes.certain_wipe(), writes.certain_alternation(), writes.delayed.as_ref()];
+        all.iter().flatten().count() + usize::from(writes.duplicates().is_some())
+    };
+    status.loads.iter().flat_map(|load| load.writes.values()).map(count).sum()
 }
 
 /// Returns the number of finished steps of the current section that have something for the rules.
@@ -154,7 +174,7 @@ fn summarize(plan: &Plan, status: &RunState, verdict: Verdict, context: &Context
         history: status.history.clone(),
         test: status.test_plan.clone(),
         monitors: monitors.collect(),
-        loads: status.loads.iter().map(|load| LoadRecord::new(load, &load.totals)).collect(),
+        loads: status.loads.iter().map(LoadRecord::for_findings).collect(),
         ..SummaryRecord::default()
     };
     if let Some(record) = failed_cycle(plan, status, context.now) {

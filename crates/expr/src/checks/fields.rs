@@ -23,7 +23,7 @@ const ENTRY_FIELDS: [(&str, &[&str]); 5] = [
             "failureRate",
             "rate",
             "dropped",
-            "staysEmpty",
+            "missesData",
             "p50Seconds",
             "p95Seconds",
             "p99Seconds",

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Mark, Part, origin, responses, symptoms};
+use super::{Mark, Part, origin, responses, symptoms, writes};
 use crate::{
     Run,
     checks::residues,
@@ -80,6 +80,7 @@ impl<'a> Table<'a> {
             PartKind::Idle => self.idle(),
             PartKind::Comparison => self.comparison(),
             PartKind::Responses => self.responses(),
+            PartKind::Writes => self.writes(),
             PartKind::Leaks => self.leaks(),
             PartKind::Start | PartKind::Experiment(Lifecycle) => None,
         }
@@ -381,6 +382,18 @@ impl<'a> Table<'a> {
                 .map(|(mark, result)| row(kind, mark, result))
         };
         self.problem(kind).or_else(warning).or_else(clean).filter(|_| self.is_final())
+    }
+
+    fn writes(&self) -> Option<Part> {
+        let kind = PartKind::Writes;
+        let (mark, result) = if self.has_all_results() {
+            writes::describe(self.run)
+        } else {
+            (Mark::Skipped, "the test ended early".into())
+        };
+        let warning = || Some(row(kind, Mark::Warning, self.warning(kind)?));
+        let own = self.problem(kind).or_else(warning).unwrap_or_else(|| row(kind, mark, result));
+        self.is_final().then(|| row(kind, own.mark, format!("{}; {}", own.result, writes::describe_rest(self.run))))
     }
 
     /// Returns the row of the leaks and the residues. Each fault can add one until the end.

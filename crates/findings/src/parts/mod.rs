@@ -1,10 +1,11 @@
 //! Table of a test, with one row for each part of its plan. The terminal and the reports show the same one.
 //!
-//! This module says to which part a finding belongs. `describe` and `responses` have the rows, and `symptoms` their words for findings.
+//! This module says to which part a finding belongs. `describe`, `responses` and `writes` have the rows, and `symptoms` their words for findings.
 
 mod describe;
 mod responses;
 mod symptoms;
+mod writes;
 
 use crate::{Run, checks::MAX_CHECKS};
 use soak_api::{
@@ -62,6 +63,7 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
         Kind::Leak | Kind::SlowLeak | Kind::Residue => Some(PartKind::Leaks),
         Kind::Unproven if is_of_leak_check(run, finding) => Some(PartKind::Leaks),
         Kind::Spin => Some(PartKind::Idle),
+        Kind::LostWrite | Kind::DuplicateWrite | Kind::DelayedWrite => Some(PartKind::Writes),
         Kind::WrongResponse | Kind::EmptySuccess => Some(PartKind::Responses),
         Kind::BlockedDrain => Some(PartKind::Experiment(ExperimentKind::Kill)),
         Kind::SlowStart | Kind::IgnoredSigterm => Some(PartKind::Experiment(ExperimentKind::Restart)),
@@ -114,7 +116,9 @@ pub(crate) fn find_cheapest(run: &Run<'_>, finding: &Finding) -> Option<PartKind
     use FindingKind as Kind;
     match finding.kind {
         Kind::Residue | Kind::Incomplete | Kind::BusyNode => locate(run, finding),
-        Kind::WrongResponse | Kind::EmptySuccess => locate(run, finding).or(Some(PartKind::Between)),
+        Kind::WrongResponse | Kind::EmptySuccess | Kind::LostWrite | Kind::DuplicateWrite | Kind::DelayedWrite => {
+            locate(run, finding).or(Some(PartKind::Between))
+        }
         Kind::SlowStart | Kind::IgnoredSigterm => Some(PartKind::Experiment(ExperimentKind::Lifecycle)),
         // These have no particular time. The first part has the measurements for them.
         Kind::ShortKeepAlive | Kind::OversizedHeap | Kind::GrowingFiles | Kind::BlockedDrain => Some(PartKind::Start),

@@ -18,12 +18,8 @@ pub(super) fn describe(run: &Run<'_>) -> Option<(Mark, String)> {
     }
     let mut faults = run.incidents.faults.iter().filter(|it| it.shortfalls < it.times);
     let had_outage = faults.any(|it| it.fault.behavior.is_some_and(ExperimentKind::cuts_dependency_off));
-    let hint = run.word(advice![
-        "a mix-up needs several URLs with different data, such as ",
-        TestOption::Path.list(&["/items/{id}"]),
-        " with ",
-        TestOption::Parameter.set("id=1..20")
-    ]);
+    let hint = run
+        .word(advice!["a mix-up needs several URLs, such as /items/{id} with ", TestOption::Parameter.set("id=1..20")]);
     let claim = match (results.distinct_urls > 0, had_outage) {
         (true, true) => "had the data of another request or became empty".into(),
         (true, false) => "had the data of another request".into(),

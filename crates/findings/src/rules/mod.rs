@@ -4,6 +4,8 @@
 //! This folder may use the incidents of a run, and the advice.
 
 mod blocked_drain;
+#[cfg(test)]
+mod data_tests;
 pub(crate) mod growing_files;
 mod growing_queue;
 mod hung_requests;
@@ -18,6 +20,7 @@ mod slow_start;
 #[cfg(test)]
 mod tests;
 pub(crate) mod wrong_responses;
+pub(crate) mod wrong_writes;
 
 use chrono::{DateTime, Utc};
 
@@ -57,7 +60,7 @@ impl Place {
         Self { during, first_at }
     }
 
-    fn of_fault(result: &FaultResult) -> Self {
+    fn from_fault(result: &FaultResult) -> Self {
         Self::during(Some(result.fault.path()), result.outage.as_ref().map(|outage| outage.from))
     }
 
@@ -79,7 +82,7 @@ enum Check {
     Fault(fn(&Run<'_>, &FaultResult) -> Option<Claim>),
     Pods(fn(&Run<'_>, &Lifecycle) -> Option<Claim>),
     Run(fn(&Run<'_>) -> Option<Claim>),
-    Responses(fn(&Run<'_>) -> Option<(Claim, Place)>),
+    Load(fn(&Run<'_>) -> Option<(Claim, Place)>),
 }
 
 /// Mistake that has ended a container. It takes the place of the warning about it.
@@ -88,18 +91,13 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 13] = [
-    Rule { kind: FindingKind::WrongResponse, level: Level::Error, check: Check::Responses(wrong_responses::foreign) },
-    Rule {
-        kind: FindingKind::WrongResponse,
-        level: Level::Error,
-        check: Check::Responses(wrong_responses::stays_empty),
-    },
-    Rule {
-        kind: FindingKind::EmptySuccess,
-        level: Level::Warning,
-        check: Check::Responses(wrong_responses::empty_success),
-    },
+static RULES: [Rule; 16] = [
+    Rule { kind: FindingKind::LostWrite, level: Level::Error, check: Check::Load(wrong_writes::lost) },
+    Rule { kind: FindingKind::DuplicateWrite, level: Level::Error, check: Check::Load(wrong_writes::duplicated) },
+    Rule { kind: FindingKind::DelayedWrite, level: Level::Warning, check: Check::Load(wrong_writes::delayed) },
+    Rule { kind: FindingKind::WrongResponse, level: Level::Error, check: Check::Load(wrong_responses::foreign) },
+    Rule { kind: FindingKind::WrongResponse, level: Level::Error, check: Check::Load(wrong_responses::stays_empty) },
+    Rule { kind: FindingKind::EmptySuccess, level: Level::Warning, check: Check::Load(wrong_responses::empty_success) },
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
@@ -154,13 +152,13 @@ pub(crate) fn find(run: &Run<'_>, level: Level) -> Vec<Finding> {
 fn find_claims(run: &Run<'_>, check: Check) -> Vec<(Claim, Place)> {
     match check {
         Check::Fault(check) => {
-            run.incidents.faults.iter().filter_map(|it| Some((check(run, it)?, Place::of_fault(it)))).collect()
+            run.incidents.faults.iter().filter_map(|it| Some((check(run, it)?, Place::from_fault(it)))).collect()
         }
         Check::Pods(check) => {
             run.incidents.lifecycle.iter().filter_map(|it| Some((check(run, it)?, Place::default()))).collect()
         }
         Check::Run(check) => Vec::from_iter(check(run).map(|claim| (claim, Place::default()))),
-        Check::Responses(check) => Vec::from_iter(check(run)),
+        Check::Load(check) => Vec::from_iter(check(run)),
     }
 }
 

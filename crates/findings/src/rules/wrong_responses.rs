@@ -13,7 +13,7 @@ use soak_api::findings::{ContentResults, EmptyResponses, ExperimentGroup, Experi
 const SHARED_STATE: &str = "keep the data of a request in local variables, and not in a global one or in a field of an object that requests share; if the service has a cache, its key must have all parameters";
 const SHIFTED_REPLIES: &str = "close a connection after a timeout or a canceled call, because the next call on it gets the late reply; if a client library pools the connections, upgrade it";
 const CACHED_ERROR: &str = "don't turn an error into an empty result, and never cache such a result; respond with status 503, or with the last good result";
-const HIDDEN_ERROR: &str = "respond with status 503 if the data can't be read, and abort a response that has begun, because clients can't tell an empty result from a true one";
+const HIDDEN_ERROR: &str = "respond with status 503 if the data can't be read, and abort a response that has begun, because clients take an empty result for the truth";
 
 /// Returns the results of all loads that check their responses.
 pub(crate) fn results<'a>(run: &Run<'a>) -> impl Iterator<Item = &'a ContentResults> + use<'a> {

@@ -6,6 +6,7 @@
 mod document;
 mod harm;
 mod operation;
+mod pairs;
 mod reduction;
 mod selection;
 mod side_effects;
@@ -20,12 +21,14 @@ use super::{
     Refusal, TestOptions,
     options::OptionsExt,
     requests::{MAX_REQUESTS, Requests},
+    writes::Write,
 };
 use operation::{Draft, Found};
 use selection::Pattern;
 use soak_api::{
     advice,
     advice::{Advice, TestOption},
+    spec::load::Writes,
     text,
 };
 
@@ -94,7 +97,21 @@ pub(super) fn add_requests(
             }
         }
     }
-    if requests.all.len() + drafts.len() > MAX_REQUESTS {
+    let (writes, mut drafts): (Vec<_>, Vec<_>) = drafts.into_iter().partition(|(_, draft)| draft.write.is_some());
+    for (operation, draft) in selection::spread(writes, |draft| draft.invented_values) {
+        let (title, name) = (operation.title(), requests.find_name(&operation.title()));
+        if exclude.contains(&Pattern::Name(name.clone())) {
+            unknown.retain(|it| *it != name);
+            requests.reserve(name);
+            omit(&operation, Exclusion::by_user());
+        } else if requests.writes.len() == Writes::MAX_REQUESTS || requests.count() == MAX_REQUESTS {
+            let reason = format!("a load has at most {} writes; to choose them, use ", Writes::MAX_REQUESTS);
+            omit(&operation, Exclusion::unwanted(advice![reason, TestOption::Include]));
+        } else if let Some(write) = draft.write.filter(|_| requests.writes.iter().all(|known| known.title != title)) {
+            requests.add_write(Write { name, title, ..write });
+        }
+    }
+    if requests.count() + drafts.len() > MAX_REQUESTS {
         drafts = selection::spread(drafts, |draft| draft.invented_values);
     } else {
         drafts.sort_by_key(|(_, draft)| draft.invented_values);
@@ -106,7 +123,7 @@ pub(super) fn add_requests(
             // The other requests keep the names that a verdict has shown.
             requests.reserve(name);
             Err(Exclusion::by_user())
-        } else if requests.all.len() < MAX_REQUESTS {
+        } else if requests.count() < MAX_REQUESTS {
             draft.add_to(&operation.title(), requests).map_err(Exclusion::unwanted)
         } else {
             Err(Exclusion::unwanted(advice![

@@ -8,13 +8,16 @@ use serde_json::Value;
 use strum::VariantArray;
 
 use super::{
-    Document, Pattern, harm, side_effects, streams,
+    Document, Pattern, harm,
+    pairs::{self, Family},
+    side_effects, streams,
     values::{Chosen, Search},
 };
 use crate::{
     TestOptions,
     options::OptionsExt,
     requests::{Expectation, HttpRequest, Requests, UNSAFE_IN_URL, Varying},
+    writes::Write,
 };
 use soak_api::{
     advice,
@@ -36,6 +39,9 @@ const MAX_HEADERS: usize = 16;
 const IGNORED_HEADERS: [&str; 3] = ["Accept", "Authorization", "Content-Type"];
 /// Methods that a description can have, but that no load sends.
 const OTHER_METHODS: [&str; 2] = ["query", "trace"];
+const CONTENT_TYPE: &str = "Content-Type";
+const JSON: &str = "application/json";
+const CHANGES_OTHERS: &str = "a test changes and deletes only the items that it has created";
 const STREAM: &str = "the response is a stream without an end";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -86,6 +92,8 @@ pub(super) struct Draft {
     request: HttpRequest,
     url: Vec<Piece>,
     pub(super) invented_values: usize,
+    /// Set if the load reads the items of this request back.
+    pub(super) write: Option<Write>,
 }
 
 impl Draft {
@@ -110,6 +118,17 @@ impl Draft {
         added.add(HttpRequest { title: title.to_owned(), name: title.to_owned(), path, ..self.request });
         *requests = added;
         Ok(())
+    }
+
+    /// Returns the URL with the first value of each variable, or `None` if one of them never repeats.
+    fn fix_url(&self) -> Option<String> {
+        let fix = |piece: &Piece| match piece {
+            Piece::Text(text) => Some(text.clone()),
+            Piece::Variable(Varying::Choice(values)) => Some(escape(values.first()?).to_string()),
+            Piece::Variable(Varying::Range(min, _)) => Some(min.to_string()),
+            Piece::Variable(Varying::Counter | Varying::Uuid) => None,
+        };
+        self.url.iter().map(fix).collect()
     }
 
     fn add_text(&mut self, text: &str) {
@@ -152,6 +171,15 @@ fn to_text(value: &Value) -> Result<String, String> {
         Value::Object(_) => Err("a required parameter is an object".into()),
         other => Ok(other.to_string()),
     }
+}
+
+/// Returns the media type of a request body that is JSON, with its fields.
+fn find_json(body: &Value) -> Option<(&String, &Value)> {
+    let is_json = |name: &str| name == JSON || name.starts_with("application/") && name.ends_with("+json");
+    body["content"]
+        .as_object()?
+        .iter()
+        .find(|(name, _)| is_json(name.split(';').next().unwrap_or_default()) || *name == "*/*")
 }
 
 /// Operation of a description, as patterns see it.
@@ -246,11 +274,12 @@ impl<'a> Operation<'a> {
             return Err(reason.into());
         }
         // A user who names the method or the operation wants its effect.
-        let is_named = |it: Pattern| matches!(it, Pattern::Operation(..)) && it.matches(&self.describe());
-        if let Some(reason) = side_effects::find(self.path, self.fields)
-            && self.method != Method::Delete
-            && !self.options.include.iter().map(|it| Pattern::new(it)).any(is_named)
-        {
+        let names_operation = |it: Pattern| matches!(it, Pattern::Operation(..)) && it.matches(&self.describe());
+        let is_named = self.options.include.iter().map(|it| Pattern::new(it)).any(names_operation);
+        if matches!(self.method, Method::Patch | Method::Delete) {
+            return Err(CHANGES_OTHERS.into());
+        }
+        if let Some(reason) = side_effects::find(self.path, self.fields).filter(|_| !is_named) {
             return Err(reason.into());
         }
         if streams::is_stream(self.document, self.path, self.fields) {
@@ -260,7 +289,7 @@ impl<'a> Operation<'a> {
         let request = HttpRequest { method, expectation: Expectation::NoServerError, ..HttpRequest::default() };
         let mut draft = Draft { request, ..Draft::default() };
         let parameters = self.parameters()?;
-        self.add_path(&mut draft, &parameters)?;
+        self.add_path(&mut draft, self.path, &parameters)?;
         let mut separator = '?';
         for (Parameter { name, place, required }, fields) in &parameters {
             let chosen = self.choose(name, fields);
@@ -293,7 +322,50 @@ impl<'a> Operation<'a> {
         if let Some(body) = self.fields.get("requestBody") {
             self.add_body(&mut draft, self.document.resolve(body)?)?;
         }
+        if matches!(self.method, Method::Post | Method::Put) {
+            draft.write = self.pair(&draft, &parameters);
+            let calls_out =
+                || pairs::calls_other_hosts(self.path, self.fields, draft.request.body.as_deref().unwrap_or_default());
+            let reason = if draft.write.is_none() {
+                Some("the test couldn't read such a write back")
+            } else {
+                calls_out().then_some("the service might call other hosts for it")
+            };
+            if let Some(reason) = reason.filter(|_| !is_named) {
+                return Err(advice![reason, "; to send it anyway, name its method and path in ", TestOption::Include]);
+            }
+        }
         Ok(draft)
+    }
+
+    /// Returns the write of this operation, if its body has a free string and another operation reads its item.
+    fn pair(&self, draft: &Draft, parameters: &[(Parameter, &'a Value)]) -> Option<Write> {
+        let family = Family::find(self.document, self.method, self.path)?;
+        let has_own_header = |(name, value): &(String, String)| name != CONTENT_TYPE || value != JSON;
+        if draft.request.headers.iter().any(has_own_header) {
+            return None;
+        }
+        let search = Search::new(self.document);
+        let parent = if self.method == Method::Put {
+            // Only a new ID leaves the items of others alone.
+            let parent = pairs::find_parent(self.path)?;
+            let name = self.path[parent.len()..].trim_matches(['/', '{', '}']);
+            let (_, fields) = parameters.iter().find(|(it, _)| it.place == Place::Path && it.name == name)?;
+            search.is_free_string("", fields, 0).then_some(parent)?
+        } else {
+            self.path.trim_end_matches('/')
+        };
+        let schema = match parameters.iter().find(|(it, _)| it.place == Place::Body) {
+            Some((_, fields)) => fields,
+            None => find_json(self.document.resolve(self.fields.get("requestBody")?).ok()?)?.1,
+        };
+        let mut body = serde_json::from_str(draft.request.body.as_ref()?).ok()?;
+        search.add_tokens(schema, &mut body, 0).then_some(())?;
+        let mut collection = Draft::default();
+        self.add_path(&mut collection, parent, parameters).ok()?;
+        let query = draft.fix_url()?.split_once('?').map_or_default(|(_, query)| format!("?{query}"));
+        let parent = collection.fix_url().filter(|parent| parent.len() + query.len() <= MAX_PATH)?;
+        Some(family.to_write(self.method, self.path, parent.trim_end_matches('/'), &query, body.to_string()))
     }
 
     fn has_secret(&self, header: &str) -> bool {
@@ -343,10 +415,10 @@ impl<'a> Operation<'a> {
         })
     }
 
-    fn add_path(&self, draft: &mut Draft, parameters: &[(Parameter, &'a Value)]) -> Result<(), Advice> {
+    fn add_path(&self, draft: &mut Draft, path: &str, parameters: &[(Parameter, &'a Value)]) -> Result<(), Advice> {
         let encode = |text: &str| utf8_percent_encode(text, UNSAFE_IN_PATH).to_string();
         let base = self.base_path()?;
-        let full = format!("/{}/{}", base.trim_matches('/'), self.path.trim_start_matches('/'));
+        let full = format!("/{}/{}", base.trim_matches('/'), path.trim_start_matches('/'));
         let mut rest = full.strip_prefix('/').filter(|rest| rest.starts_with('/')).unwrap_or(&full);
         while let Some((before, after)) = rest.split_once('{')
             && let Some((name, after)) = after.split_once('}')
@@ -388,17 +460,10 @@ impl<'a> Operation<'a> {
     }
 
     fn add_body(&self, draft: &mut Draft, body: &'a Value) -> Result<(), String> {
-        let is_json =
-            |name: &str| name == "application/json" || name.starts_with("application/") && name.ends_with("+json");
-        let mut types = body["content"].as_object().into_iter().flatten();
-        match types.find(|(name, _)| is_json(name.split(';').next().unwrap_or_default()) || *name == "*/*") {
+        match find_json(body) {
             Some((name, content)) => {
-                let name = if name.contains('*') || name.parse::<http::HeaderValue>().is_err() {
-                    "application/json"
-                } else {
-                    name
-                };
-                draft.request.headers.push(("Content-Type".into(), text::head(name, MAX_HEADER).to_owned()));
+                let name = if name.contains('*') || name.parse::<http::HeaderValue>().is_err() { JSON } else { name };
+                draft.request.headers.push((CONTENT_TYPE.into(), text::head(name, MAX_HEADER).to_owned()));
                 draft.request.body = Some(self.encode_body(content)?);
                 Ok(())
             }

@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 use strum::VariantArray;
 
-use super::{Document, add_requests, operation};
+use super::{Document, add_requests, operation, pairs::Family};
 use crate::{Refusal, TestOptions, options::OptionsExt, requests::Requests};
 use soak_api::spec::test::Method;
 use soak_api::{advice, advice::TestOption};
@@ -28,7 +28,8 @@ pub fn reduce(document: &Document, options: &TestOptions) -> Result<(String, Tes
         requests.add_path(&format!("GET {path}"), path, options)?;
     }
     let omissions = add_requests(document, options, &mut requests)?;
-    let include: Vec<String> = requests.all.into_iter().skip(options.paths.len()).map(|it| it.title).collect();
+    let titles = requests.all.into_iter().skip(options.paths.len()).map(|it| it.title);
+    let include: Vec<String> = titles.chain(requests.writes.into_iter().map(|it| it.title)).collect();
     let all = operation::read_all(document, options);
     let (selected, others): (Vec<_>, Vec<_>) =
         all.iter().map(|(it, _)| it).partition(|it| include.contains(&it.title()));
@@ -41,6 +42,16 @@ pub fn reduce(document: &Document, options: &TestOptions) -> Result<(String, Tes
         for field in ["parameters", "servers", &operation.method.to_lowercase()] {
             if let Some(value) = item.get(field) {
                 reduced["paths"][&operation.path][field] = value.clone();
+            }
+        }
+    }
+    // A write needs to know which operations its items have.
+    for operation in &selected {
+        let method = Method::VARIANTS.iter().find(|method| method.to_string() == operation.method);
+        let Some(family) = method.and_then(|method| Family::find(document, *method, &operation.path)) else { continue };
+        for (path, method) in family.operations() {
+            if reduced["paths"][path][method].is_null() {
+                reduced["paths"][path][method] = json!({});
             }
         }
     }

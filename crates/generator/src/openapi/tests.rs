@@ -121,6 +121,7 @@ fn credentials_are_references_and_bodies_have_required_fields() {
     document["node"] = node;
     let options = TestOptions {
         methods: vec![Method::Post],
+        include: list("POST /nodes"),
         token_from: parse_key("login/token").ok(),
         headers_from: vec!["X-Key=login/key".parse().unwrap()],
         faults: list("all"),

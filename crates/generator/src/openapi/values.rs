@@ -7,8 +7,9 @@ use std::cell::Cell;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use super::Document;
+use super::{Document, harm::words};
 use crate::requests::Varying;
+use soak_analysis::writes::{TOKEN, Tokens};
 
 /// Number of different invented IDs. Small ones exist most often, and fill no cache for long.
 const IDS: i64 = 100;
@@ -17,12 +18,19 @@ const MAX_CHOICES: usize = 100;
 /// Maximum number of schemas that are read for one value, and their maximum nesting.
 const MAX_SCHEMAS: usize = 500;
 const MAX_DEPTH: usize = 16;
+/// Start of each invented string.
+const INVENTED: &str = "soak";
+const EMAIL: &str = "soak@example.com";
+/// Names of free strings, the most likely one first, and the last words of names of other strings.
+const TEXTS: [&str; 11] =
+    ["name", "title", "username", "message", "text", "content", "body", "value", "label", "comment", "description"];
+const NO_TEXTS: [&str; 7] = ["email", "id", "password", "secret", "uri", "url", "uuid"];
 /// Valid strings of the formats that servers check.
 const FORMATS: [(&str, &str); 7] = [
     ("date", "2024-01-31"),
     ("date-time", "2024-01-31T12:00:00Z"),
     ("time", "12:00:00Z"),
-    ("email", "soak@example.com"),
+    ("email", EMAIL),
     ("uri", "https://example.com/"),
     ("ipv4", "192.0.2.1"),
     ("uuid", "00000000-0000-4000-8000-000000000001"),
@@ -61,6 +69,8 @@ struct Constraints {
     exclusive_minimum: Value,
     exclusive_maximum: Value,
     min_length: usize,
+    max_length: Option<usize>,
+    pattern: Option<String>,
     /// Names of properties. A parameter has a boolean here.
     required: Value,
 }
@@ -173,6 +183,46 @@ impl<'a> Search<'a> {
         self.find_stated(&schemas).into_iter().next().map_or_else(|| self.invent(&schemas, depth), Ok)
     }
 
+    /// Puts the placeholder of the token into the free strings of a body. Returns whether it has one.
+    ///
+    /// A value that the description states may be the only valid one, so it is replaced only if its name says that it is a free text.
+    pub(super) fn add_tokens(&self, schema: &'a Value, body: &mut Value, depth: usize) -> bool {
+        let (Ok(schemas), Value::Object(fields)) = (self.flatten(schema, depth), body) else { return false };
+        let properties = schemas.iter().filter_map(|schema| schema.get("properties")?.as_object()).flatten();
+        let (mut has_token, mut candidates) = (false, Vec::new());
+        for (name, property) in properties.filter(|(_, property)| property["readOnly"] != true) {
+            let is_free = self.is_free_string(name, property, depth);
+            match fields.get_mut(name) {
+                Some(value @ Value::Object(_)) => has_token |= self.add_tokens(property, value, depth + 1),
+                Some(value) if is_free && value.as_str().is_some_and(|it| it.starts_with(INVENTED)) => {
+                    (*value, has_token) = (TOKEN.into(), true);
+                }
+                Some(value) if *value == EMAIL => *value = EMAIL.replace(INVENTED, TOKEN).into(),
+                _ if is_free => {
+                    candidates
+                        .extend(TEXTS.iter().position(|text| name.eq_ignore_ascii_case(text)).map(|rank| (rank, name)));
+                }
+                _ => {}
+            }
+        }
+        let text = candidates.into_iter().min().filter(|_| !has_token);
+        text.inspect(|(_, name)| _ = fields.insert((*name).clone(), TOKEN.into())).is_some() || has_token
+    }
+
+    /// Returns whether a token is a valid value, which refers to nothing and which a read can return.
+    pub(super) fn is_free_string(&self, name: &str, schema: &'a Value, depth: usize) -> bool {
+        let Ok(schemas) = self.flatten(schema, depth + 1) else { return false };
+        let constraints = Self::constraints(&schemas);
+        constraints.kind() == "string"
+            && constraints.format.is_empty()
+            && constraints.pattern.is_none()
+            && (constraints.min_length..=constraints.max_length.unwrap_or(usize::MAX)).contains(&Tokens::LENGTH)
+            && schemas
+                .iter()
+                .all(|schema| schema.get("enum").or(schema.get("const")).is_none() && schema["writeOnly"] != true)
+            && words(name).last().is_none_or(|word| !NO_TEXTS.contains(&word.as_str()))
+    }
+
     fn invent(&self, schemas: &[&'a Value], depth: usize) -> Result<Value, String> {
         let constraints = Self::constraints(schemas);
         Ok(match constraints.kind() {
@@ -180,7 +230,7 @@ impl<'a> Search<'a> {
             "boolean" => json!(false),
             "string" => match FORMATS.iter().find(|(format, _)| *format == constraints.format) {
                 Some((_, text)) => json!(text),
-                None => json!(format!("{:x<width$}", "soak", width = constraints.min_length.min(256))),
+                None => json!(format!("{INVENTED:x<width$}", width = constraints.min_length.min(256))),
             },
             "array" => {
                 let items = schemas.iter().find_map(|schema| schema.get("items"));

@@ -16,11 +16,12 @@ use crate::{
 };
 use soak_api::{
     Duration, Phase, Step, StepBody,
+    findings::ExperimentKind,
     spec::{
         failureinjection::{Recovery, TargetOrder, TargetSelector},
         fault::{ClientBehavior, ConnectionFault},
         phase::{FaultPolicy, Repair},
-        step::SleepStep,
+        step::{InjectStep, SleepStep},
     },
     status::test_plan::PartKind,
 };
@@ -30,6 +31,9 @@ const NETWORK_FAULTS: &str = "network-faults";
 const FILL_POOLS: &str = "fill-pools";
 /// Duration of a stall or a reset.
 const OUTAGE: Duration = Duration::from_secs(15);
+const SHORT_STALL: Duration = Duration::from_secs(3);
+/// Time in which the load writes again after its pause, before the pods are replaced, in seconds.
+const WRITE_SECONDS: u64 = 15;
 const EXPLANATION: [&str; 4] = [
     "After each fault, the load must be back to normal within 90 s, and the monitor `pods` compares what the pods hold with the time before.",
     "Requests may fail during a fault, and the pods may log errors that they survive. You can delete any of these steps.",
@@ -64,6 +68,7 @@ impl Builder<'_> {
                 "phases/network-faults/steps/reconnect",
                 "A few more requests can meet a connection that these faults have broken.",
             );
+            self.add_short_stalls(&mut network, first);
             network.steps.push(sleep("reconnect", RECONNECT_SECONDS));
             all.push(network);
         }
@@ -72,6 +77,30 @@ impl Builder<'_> {
         all.extend(self.calm_end(last));
         all.extend(self.fill_pools(last));
         all
+    }
+
+    /// Adds the short stalls right after the long one, unless that has found no dependency or has failed.
+    fn add_short_stalls(&mut self, network: &mut Phase, first: Option<&String>) {
+        let stall = ExperimentKind::Stall.name();
+        let Some(position) = network.steps.iter().position(|step| step.name == stall) else { return };
+        let mut template = self.fault_template();
+        (template["network"], template["duration"]) = (self.network(ConnectionFault::Stall), json!(SHORT_STALL));
+        let has_worked =
+            format!("steps.{stall}.state == 'Succeeded' && has(steps.{stall}.outputs.{})", InjectStep::PEERS);
+        let when = first.into_iter().cloned().chain([has_worked]).collect::<Vec<_>>().join(" && ");
+        let step = |number| {
+            let mut step = steps::inject(&format!("short-{stall}-{number}"), template.clone());
+            step.body.when = Some(when.clone());
+            step
+        };
+        let steps: Vec<Step> = (1..=self.design.faults.short_stalls).map(step).collect();
+        self.comment(
+            &format!("phases/{NETWORK_FAULTS}/steps/short-{stall}-1"),
+            "A retry can outlast a short stall, and then store its write twice.",
+        );
+        self.add_steps(PartKind::Experiment(ExperimentKind::Stall), NETWORK_FAULTS, &steps);
+        let later = network.steps.split_off(position + 1);
+        network.steps.extend(steps.into_iter().chain(later));
     }
 
     /// Returns the phase with the burst before the restart. A burst that has caused a finding doesn't occur again.
@@ -164,10 +193,11 @@ impl Builder<'_> {
 
     fn calm_end(&mut self, when: Option<&String>) -> Option<Phase> {
         let (end, inspects) = (self.design.times.calm_end, self.design.inspects());
-        let stays_empty = self.design.checks_responses() && !self.design.faults.network().is_empty();
+        let can_miss_data = self.design.checks_responses() && !self.design.faults.network().is_empty()
+            || self.design.writes().is_some();
         let reasons = [
             inspects.then(|| "monitors.pods.suspects > 0".to_owned()),
-            stays_empty.then(|| format!("loads.{LOAD}.staysEmpty")),
+            can_miss_data.then(|| format!("loads.{LOAD}.missesData")),
         ];
         let reasons: Vec<String> = reasons.into_iter().flatten().collect();
         if end.is_optional && reasons.is_empty() {
@@ -189,6 +219,12 @@ impl Builder<'_> {
         if finds_spins {
             self.add_steps(PartKind::Idle, "calm", std::slice::from_ref(&pause));
         }
-        Some(phase("calm", when, [calm].into_iter().chain(finds_spins.then_some(pause)).collect()))
+        self.comment(
+            "phases/calm/steps/write-again",
+            "The pause has ended all writes, and the new pods must find some from the old ones.",
+        );
+        let write = (finds_spins && self.design.writes().is_some() && self.design.faults.replaces_pods())
+            .then(|| sleep("write-again", WRITE_SECONDS));
+        Some(phase("calm", when, [calm].into_iter().chain(finds_spins.then_some(pause)).chain(write).collect()))
     }
 }

@@ -7,6 +7,7 @@ use crate::{
     Design, Script, Tool, policies,
     requests::{Expectation, HttpRequest, Varying},
     traffic::{Request, Traffic},
+    writes::{self, Deletion, Write},
 };
 use soak_api::{
     Duration,
@@ -14,7 +15,8 @@ use soak_api::{
         connection::{KeyRef, RequestHeader, Tls, ValueSource},
         load::{
             self, GrpcLoad, GrpcRequest, HttpLoad, K6Load, Load, LoadAuth, LoadRequest, LoadSpec, LocustLoad,
-            MAX_CONNECTION_RATE, Protocol, RandomRange, TcpLoad, TcpRequest, Variable, default_resources,
+            MAX_CONNECTION_RATE, Protocol, RandomRange, TcpLoad, TcpRequest, Variable, WriteRequest, Writes,
+            default_resources,
         },
     },
 };
@@ -99,11 +101,16 @@ impl Builder<'_> {
             value: None,
             value_from: Some(from_secret(&it.secret_key_ref)),
         });
-        let (headers, address) = (secret_headers.collect(), escape(&traffic.address));
+        let (headers, address): (Vec<RequestHeader>, _) = (secret_headers.collect(), escape(&traffic.address));
         let workers = Some(self.design.workers()).filter(|workers| *workers > 1);
         let mut spec = LoadSpec { rate: Some(*rate), workers, ..LoadSpec::default() };
         match &traffic.request {
             Request::Http { requests, is_http2, headers: of_probe } => {
+                let writes = self.writes(traffic);
+                // A write has only the headers of all requests.
+                let (of_all, of_probe) =
+                    if writes.is_some() { (&of_probe[..], &[][..]) } else { (&[][..], &of_probe[..]) };
+                let headers = [headers, of_all.iter().map(header).collect()].concat();
                 let variables = requests.variables.iter().map(|(name, varying)| variable(name, varying)).collect();
                 let requests = requests.all.iter().map(|it| self.http_request(it, traffic, of_probe)).collect();
                 let protocol = is_http2.then_some(Protocol::Http2);
@@ -113,6 +120,7 @@ impl Builder<'_> {
                     auth,
                     tls,
                     variables,
+                    writes,
                     check_responses: self.design.checks_responses(),
                     protocol,
                     connection_lifetime,
@@ -139,12 +147,25 @@ impl Builder<'_> {
         spec
     }
 
-    fn http_request(&mut self, request: &HttpRequest, traffic: &Traffic, of_probe: &[(String, String)]) -> LoadRequest {
-        let header = |(name, value): &(String, String)| RequestHeader {
-            name: escape(name),
-            value: Some(escape(value)),
-            value_from: None,
+    fn writes(&mut self, traffic: &Traffic) -> Option<Writes> {
+        self.comment(
+            "loads/users/http/writes",
+            "Each write has a unique string. The load reads it at once and after a minute, and then deletes it.",
+        );
+        let convert = |write: &Write| WriteRequest {
+            name: write.name.clone(),
+            url: escape(&format!("{}{}", traffic.base_url, write.path)),
+            body: escape(&write.body),
+            read_path: escape(&write.read_path),
+            list_path: write.list_path.as_deref().map(escape),
+            delete: (write.deletion == Deletion::Impossible).then_some(false),
         };
+        let (interval, limit) = writes::pace(self.design.times.total_seconds);
+        let interval = Some(interval).filter(|it| *it != Writes::DEFAULT_INTERVAL);
+        Some(Writes { requests: traffic.writes()?.writes.iter().map(convert).collect(), interval, limit: Some(limit) })
+    }
+
+    fn http_request(&mut self, request: &HttpRequest, traffic: &Traffic, of_probe: &[(String, String)]) -> LoadRequest {
         let path = format!("loads/{LOAD}/http/requests/{}/expectedStatus", request.name);
         let (expected, is_test) = (&self.design.options.expected_status, self.design.setting.author.has_test());
         // A test must see which responses are only tolerated, because they prove nothing at its start.
@@ -183,6 +204,10 @@ impl Builder<'_> {
             ..GrpcRequest::default()
         }
     }
+}
+
+fn header((name, value): &(String, String)) -> RequestHeader {
+    RequestHeader { name: escape(name), value: Some(escape(value)), value_from: None }
 }
 
 fn from_secret(KeyRef { name, key }: &KeyRef) -> ValueSource {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{
-    Builder, escape,
+    Builder, LOAD, escape,
     steps::{self, IS_READY, calm_phase, phase, sleep},
 };
 use crate::{Design, neighbors::OwnService};
@@ -24,6 +24,8 @@ pub(super) const ENDPOINT_SECONDS: u64 = 5;
 pub(super) const HEADLESS_SECONDS: u64 = 40;
 /// Time in which the load shows what replaced pods have caused, in seconds.
 const SETTLE_SECONDS: u64 = 10;
+/// Time in which a missing write can still appear at the end, in seconds.
+const LATE_WRITE_SECONDS: u64 = 60;
 /// Time in which evictions must replace all pods.
 const EVICTION_TIME: Duration = Duration::from_secs(900);
 
@@ -74,6 +76,13 @@ impl Builder<'_> {
         if let Some(release) = release {
             all.extend(self.roll_back(release, last));
             self.add_part(PartKind::Comparison);
+        }
+        if self.design.writes().is_some() {
+            self.comment("phases/late-writes", "A write is only lost if it is still missing after a minute.");
+            let when =
+                last.into_iter().cloned().chain([format!("loads.{LOAD}.missesData")]).collect::<Vec<_>>().join(" && ");
+            all.push(calm_phase("late-writes", Some(&when), LATE_WRITE_SECONDS));
+            self.add_part(PartKind::Writes);
         }
         if self.design.checks_responses() {
             self.add_part(PartKind::Responses);

@@ -17,8 +17,8 @@ fn cases() -> Vec<(&'static str, Workload, TestOptions)> {
     (many.pods.replicas, many.network_mode) = (40, NetworkMode::Node);
     let neighbor = json!({"metadata": {"name": "stable", "labels": {"app": "shop"}}, "spec": {"containers": [{"name": "a", "ports": [{"name": "web", "containerPort": 1}]}]}});
     let operations = json!({"openapi": "3.0.0", "paths": {
-        "/items/{id}": {"get": {"parameters": [{"name": "id", "in": "path", "required": true, "schema": {"type": "integer"}}]}},
-        "/items": {"post": {"requestBody": {"required": true, "content": {"application/json": {"example": {"a": "${b}"}}}}}},
+        "/items/{id}": {"get": {"parameters": [{"name": "id", "in": "path", "required": true, "schema": {"type": "integer"}}]}, "delete": {}},
+        "/items": {"post": {"requestBody": {"required": true, "content": {"application/json": {"example": {"a": "${b}"}, "schema": {"properties": {"name": {"type": "string"}}}}}}}},
         "/logout": {"get": {}},
     }});
     let api = TestOptions {

@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::body::Body;
 use crate::recorder::Recorder;
 use soak_analysis::content::{Checker, Content, Learned, MAX_BYTES, UrlId};
-use soak_load_config::{HttpRequest, Part};
+use soak_load_config::{BuiltIn, HttpRequest, Part};
 
 /// Number of URLs that a worker learns in addition to the recurring ones.
 const MAX_URLS: usize = 256;
@@ -40,11 +40,11 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    pub fn new(recorder: &Recorder, learning_time: Duration, requests: usize) -> Rc<Self> {
+    pub fn new(recorder: &Recorder, learning_time: Duration, load: &BuiltIn) -> Rc<Self> {
         Rc::new(Self {
             recorder: recorder.clone(),
             learning_time,
-            max_urls: MAX_URLS / requests.max(1),
+            max_urls: MAX_URLS / load.requests.len().max(1),
             bodies: Arc::new(Semaphore::new(MAX_BODIES)),
             used_until: Cell::new(Instant::now()),
             learned: Cell::default(),

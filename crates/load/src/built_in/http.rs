@@ -45,8 +45,8 @@ impl Call {
             .filter(|_| status.is_success())
             .and_then(|it| it.start_body(&content::find_url(&self.0, number, seed), seed, response.headers()));
         let read = read_body(response, self.0.body_contains.as_ref(), |data| {
-            sample.iter_mut().for_each(|it| it.body.add(data));
-            reading.iter_mut().for_each(|it| it.body.add(data));
+            let bodies = sample.iter_mut().map(|it| &mut it.body).chain(reading.iter_mut().map(|it| &mut it.body));
+            bodies.for_each(|body| body.add(data));
         });
         let problem = read.await.map_err(|error| failure_from(&error))?;
         client.server.release(lease);

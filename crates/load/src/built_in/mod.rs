@@ -3,7 +3,7 @@
 //! [`schedule`] plans the times, and [`request`] chooses and builds the requests. Each [`server`] has a [`pool`] of tasks, each of which
 //! performs one [`exchange`] at a time with [`http`], [`grpc`] or [`tcp`]. [`reload`] and [`token`] keep the credentials current, and an
 //! [`observer`] reports the responses for the comparison of a release. [`content`] checks what they contain, and
-//! [`burst_checks`] does that for the [`clients`] of a burst.
+//! [`burst_checks`] does that for the [`clients`] of a burst. [`writes`] has the writes that are read back.
 //!
 //! This folder may use the configuration and the recorder.
 
@@ -28,6 +28,7 @@ mod server;
 mod tcp;
 mod tls;
 mod token;
+mod writes;
 
 #[cfg(test)]
 mod tests;
@@ -50,9 +51,10 @@ use pool::{Job, Pool};
 use request::{Call, Mix, Prepared};
 use schedule::Schedule;
 use server::Server;
-use soak_analysis::load::End;
-use soak_load_config::{Auth, BuiltIn, Config};
+use soak_analysis::{load::End, writes::Tokens};
+use soak_load_config::{Auth, BuiltIn, Config, Origin};
 use token::Token;
+use writes::{Api, Writers};
 
 /// Time by which the timer can wake the generator late. It doesn't count as latency, because it says nothing about the server.
 const TIMER_SLACK: Duration = Duration::from_millis(2);
@@ -83,21 +85,28 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
     let mut targets = Vec::new();
     let mut observers =
         if config.compares_responses { Observer::for_load(load, recorder) } else { Vec::new() }.into_iter();
-    let budget = load.learning_time.map(|time| Budget::new(recorder, time, load.requests.len()));
+    let mut find_pool = |origin: &Origin| -> Result<Rc<Pool>, String> {
+        if let Some(known) = pools.iter().find(|pool| pool.server().origin == *origin) {
+            return Ok(known.clone());
+        }
+        let server = Server::new(origin.clone(), load, config.workers, Some(recorder))?;
+        Ok(pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone())
+    };
+    let budget = load.learning_time.map(|time| Budget::new(recorder, time, load));
     for request in &load.requests {
         let prepared =
             Prepared::new(request, load).map_err(|problem| format!("request {}: {problem}", request.name))?;
-        let known = pools.iter().find(|pool| pool.server().origin == prepared.origin).cloned();
-        let pool = if let Some(pool) = known {
-            pool
-        } else {
-            let server = Server::new(prepared.origin.clone(), load, config.workers, Some(recorder))?;
-            pools.push_mut(Pool::new(Client::new(server, token.clone(), recorder), load, recorder)).clone()
-        };
+        let pool = find_pool(&prepared.origin)?;
         let checks =
             prepared.http().zip(budget.as_ref()).and_then(|(http, budget)| Checks::new(&request.name, http, budget));
         targets.push(Target { request: Rc::new(Prepared { observer: observers.next(), checks, ..prepared }), pool });
     }
+    let settings = load.writes.as_ref().filter(|_| config.worker == 0);
+    let apis = settings
+        .iter()
+        .flat_map(|writes| &writes.requests)
+        .map(|write| Api::new(write, load, &mut find_pool, recorder));
+    let apis = apis.collect::<Result<_, _>>()?;
     let prepare = async {
         if config.waits_for_proxy {
             _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)).await;
@@ -115,6 +124,7 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
         () = stop.requested() => return Ok(End::Stopped),
     }
     recorder.start();
+    let writers = settings.map(|writes| Writers::start(apis, writes, Tokens::new(fastrand::u32(..)), config));
     let end = tokio::select! {
         () = dispatch(config, load, &targets, recorder) => End::Finished,
         () = stop.requested() => End::Stopped,
@@ -126,11 +136,18 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
         }
     };
     let limit = if end == End::Stopped { GRACE_PERIOD } else { Duration::MAX };
-    if timeout(limit, drain).await.is_err() {
-        for pool in &pools {
-            pool.give_up().await;
+    let finish_requests = async {
+        if timeout(limit, drain).await.is_err() {
+            for pool in &pools {
+                pool.give_up().await;
+            }
         }
-    }
+    };
+    tokio::join!(finish_requests, async {
+        if let Some(writers) = writers {
+            writers.finish().await;
+        }
+    });
     Ok(end)
 }
 

@@ -135,7 +135,7 @@ fn per_cpu_second(server: &Nginx, send: impl FnOnce() -> Result<()>) -> Result<f
 }
 
 /// Returns the user and system time of all child processes that have ended.
-fn cpu_seconds_of_children() -> Result<f64> {
+pub(super) fn cpu_seconds_of_children() -> Result<f64> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     // They are the fields 16 and 17, in hundredths of a second. The second field is the name of the program, in parentheses.
     let (_, rest) = stat.rsplit_once(')').context("/proc/self/stat has an unknown format")?;

@@ -1,6 +1,7 @@
 //! Sends load to one nginx on loopback, without a cluster: whether the results of a worker are right, and what they cost.
 
 mod accuracy;
+mod checks;
 mod cost;
 pub mod fidelity;
 mod nginx;
@@ -40,6 +41,7 @@ pub fn measure(options: &Options) -> Result<Results> {
     let mut counts_match = accuracy::measure(options, &server, &mut results)?;
     if let [vegeta, oha, wrk] = &options.compare_with[..] {
         counts_match &= cost::measure(options, [vegeta, oha, wrk], &server, &mut results)?;
+        checks::measure(options, &server, &mut results)?;
     }
     results.holds("countsMatchServer", counts_match);
     Ok(results)

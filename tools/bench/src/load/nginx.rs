@@ -27,12 +27,19 @@ impl Nginx {
         let certificate = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
         fs::write(directory.join("server.pem"), certificate.cert.pem() + &certificate.signing_key.serialize_pem())?;
         fs::write(directory.join("large"), "x".repeat(32_000))?;
+        let small = list_items(2_000);
+        fs::write(directory.join("huge.json"), list_items(1_000_000))?;
         let temporary = ["client_body", "fastcgi", "proxy", "scgi", "uwsgi"].map(|it| format!("{it}_temp_path {it};"));
         let config = format!(
             "daemon off; master_process off; pid pid; events {{ worker_connections 4096; }}
             http {{
                 {} log_format dot '.'; access_log access.log dot; keepalive_requests 100000000;
-                server {{ listen {address} backlog=4096; return 200 ok; }}
+                server {{
+                    listen {address} backlog=4096; root .;
+                    location / {{ return 200 ok; }}
+                    location /small/ {{ return 200 '{{\"self\": \"$uri\", \"request\": \"$request_id\", \"items\": {small}}}'; }}
+                    location /huge/ {{ try_files /huge.json =404; }}
+                }}
                 server {{ listen {tls_address} ssl; ssl_certificate server.pem; ssl_certificate_key server.pem; root .; }}
             }}",
             temporary.concat()
@@ -93,4 +100,10 @@ impl Drop for Nginx {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Returns a list in JSON with about some bytes.
+fn list_items(bytes: usize) -> String {
+    let item = |id| serde_json::json!({"id": 100_000 + id, "name": format!("Item {id:06}"), "price": 9.5});
+    serde_json::Value::from_iter((0..bytes / 47).map(item)).to_string()
 }

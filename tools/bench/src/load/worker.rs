@@ -10,6 +10,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use super::Options;
+use crate::results::number;
 use soak_analysis::load::{Tally, Tick};
 use soak_load_config::{BuiltIn, Config, Generator};
 
@@ -19,6 +20,15 @@ pub struct Report {
     pub requests: Tally,
     /// Highest resident memory in megabytes (10^6 bytes).
     pub megabytes: f64,
+    /// Number of the responses that its checks could have compared, and of those that they have.
+    responses: u64,
+    compared: u64,
+}
+
+impl Report {
+    pub fn compared_share(&self) -> f64 {
+        number(self.compared) / number(self.responses)
+    }
 }
 
 /// Returns the built-in generator with the defaults of a load.
@@ -44,6 +54,10 @@ pub fn run(
         };
         report.requests.merge(&tick.total());
         report.megabytes = peak_megabytes(child.id()).unwrap_or(report.megabytes);
+        if let Some(content) = &tick.content {
+            (report.responses, report.compared) =
+                (report.responses + content.responses, report.compared + content.compared);
+        }
         observe(&tick)?;
     }
     let status = child.wait()?;

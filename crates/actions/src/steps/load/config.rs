@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use serde_json::{Value, json};
 
 use crate::steps::pod::manifest::FILES_PATH;
-use soak_analysis::load::cause;
+use soak_analysis::{load::cause, writes::TOKEN};
 use soak_api::spec::{
     connection::{self, RequestHeader, ValueSource},
     load::{self, Encoding, GrpcLoad, HttpLoad, LoadAuth, LoadSpec, TcpLoad},
 };
 use soak_load_config::{
     Auth, BuiltIn, DEFAULT_CONNECTION_LIFETIME, Generator, K6, Locust, OAuth2, Protocol, Request, Script, Text, Tls,
-    Variable,
+    Variable, Write, Writes,
 };
 use soak_plan::run::LoadPlan;
 
@@ -88,7 +88,13 @@ impl Inputs {
             soak_load_config::check_request(request, &variables, &protocol)
                 .map_err(|problem| format!("{}.requests[{index}].{problem}", spec.generator()))?;
         }
+        let writes = spec.http.as_ref().and_then(|http| self.writes(http));
+        for (index, write) in writes.iter().flat_map(|writes| &writes.requests).enumerate() {
+            soak_load_config::check_request(&write.request, &BTreeMap::new(), &protocol)
+                .map_err(|problem| format!("http.writes.requests[{index}].{problem}"))?;
+        }
         Ok(BuiltIn {
+            writes,
             rate: spec.rate.unwrap_or(0),
             stages: spec.stages.iter().map(|stage| (stage.rate, stage.duration.as_std())).collect(),
             requests,
@@ -120,6 +126,22 @@ impl Inputs {
         });
         let is_http2 = http.protocol == Some(load::Protocol::Http2);
         (if is_http2 { Protocol::Http2 } else { Protocol::Http1 }, requests.collect())
+    }
+
+    fn writes(&mut self, http: &HttpLoad) -> Option<Writes> {
+        let load::Writes { requests, interval, limit } = http.writes.clone()?;
+        let convert = |load::WriteRequest { name, url, body, read_path, list_path, delete }| {
+            let method = if url.contains(TOKEN) { "PUT" } else { "POST" }.into();
+            let request =
+                Request { name, method, url, headers: self.headers(http.headers.iter()), body, ..Request::default() };
+            Write { request, read_path, list_path, deletes: delete.unwrap_or(true) }
+        };
+        Some(Writes {
+            requests: requests.into_iter().map(convert).collect(),
+            interval: interval.unwrap_or(load::Writes::DEFAULT_INTERVAL).as_std(),
+            limit: limit.unwrap_or(load::Writes::DEFAULT_LIMIT),
+            audit_age: Writes::AUDIT_AGE,
+        })
     }
 
     fn grpc(&mut self, grpc: &GrpcLoad) -> (Protocol, Vec<Request>) {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     MetricName,
     checkpoint::{LoadResults, LoadStatus},
-    findings::ContentResults,
+    findings::{ContentResults, WriteResults},
     spec::load::GeneratorKind,
 };
 use soak_analysis::load::{Histogram, Point, Tally, path_of};
@@ -192,6 +192,9 @@ pub struct LoadRecord {
     /// Content of the responses. Only set in summaries, and with `checkResponses`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<Box<ContentResults>>,
+    /// Writes that were read back, by their names. Only set in summaries.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub writes: BTreeMap<String, WriteResults>,
     /// Requests over the whole run, in up to 200 periods. Only set in summaries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timeline: Vec<PointRecord>,
@@ -223,6 +226,7 @@ impl LoadRecord {
             expects_no_reply: load.expects_no_reply,
             faults: Vec::new(),
             content: None,
+            writes: BTreeMap::new(),
             timeline: Vec::new(),
         }
     }
@@ -231,10 +235,14 @@ impl LoadRecord {
     pub fn for_summary(load: &LoadStatus) -> Self {
         Self {
             unjudged: load.is_unjudged,
-            content: load.content.clone(),
             timeline: load.timeline.points().iter().map(Into::into).collect(),
-            ..Self::new(load, &load.totals)
+            ..Self::for_findings(load)
         }
+    }
+
+    /// Creates the part of that record from which the findings of a run are derived.
+    pub fn for_findings(load: &LoadStatus) -> Self {
+        Self { content: load.content.clone(), writes: load.writes.clone(), ..Self::new(load, &load.totals) }
     }
 
     /// Returns each name that a check or an expression can read, with its results. A path stands for all its methods.

@@ -113,6 +113,7 @@ impl ClientsFault {
         let count = if let Some(http) = &mut spec.http {
             let is_safe =
                 |method: Option<&str>| self.request.is_none() && matches!(method, None | Some("GET" | "HEAD"));
+            http.writes = None;
             http.requests.retain(|it| takes_any || is_named(&it.name) || is_safe(it.method.as_deref()));
             http.requests.len()
         } else if self.path.is_some() {

@@ -5,6 +5,7 @@
 mod auth;
 mod grpc;
 mod tcp;
+mod writes;
 
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -22,6 +23,7 @@ use crate::{
 pub use auth::{LoadAuth, OAuth2};
 pub use grpc::{GrpcLoad, GrpcRequest};
 pub use tcp::{Encoding, TcpLoad, TcpRequest};
+pub use writes::{WriteRequest, Writes};
 
 /// Maximum number of loads of a run, including `load` steps.
 pub const MAX_LOADS: usize = 8;
@@ -114,7 +116,12 @@ impl LoadSpec {
     pub fn built_in(&self) -> Option<BuiltIn<'_>> {
         Some(match (&self.http, &self.grpc, &self.tcp) {
             (Some(http), ..) => BuiltIn {
-                requests: http.requests.iter().map(|it| Weighted { name: &it.name, weight: it.weight }).collect(),
+                requests: http
+                    .requests
+                    .iter()
+                    .map(|it| Weighted { name: &it.name, weight: it.weight })
+                    .chain(self.writes().iter().map(|it| Weighted { name: &it.name, weight: None }))
+                    .collect(),
                 headers: &http.headers,
                 auth: http.auth.as_ref(),
                 tls: http.tls.as_ref(),
@@ -153,6 +160,11 @@ impl LoadSpec {
     /// Returns whether the workers check the content of the responses.
     pub fn checks_responses(&self) -> bool {
         self.http.as_ref().is_some_and(|http| http.check_responses)
+    }
+
+    /// Returns the writes that are read back.
+    pub fn writes(&self) -> &[WriteRequest] {
+        self.http.as_ref().and_then(|http| http.writes.as_ref()).map_or(&[], |writes| &writes.requests)
     }
 
     /// Returns the script of k6 or Locust.
@@ -225,6 +237,8 @@ pub struct HttpLoad {
     /// what is normal in their first 45s, which must be free of such faults. They repeat a few values of `random` and `values` for that.
     #[serde(default, skip_serializing_if = "is_false")]
     pub check_responses: bool,
+    /// Writes that are read back, in addition to `rate`.
+    pub writes: Option<Writes>,
     /// Version of HTTP: `HTTP1` (default) or `HTTP2`, which also works without TLS.
     pub protocol: Option<Protocol>,
     /// Maximum time from the planned start of a request to the end of its response. Defaults to 10s.

@@ -66,6 +66,8 @@ pub enum PartKind {
     Comparison,
     /// The content of the responses during all other parts.
     Responses,
+    /// The writes during all other parts.
+    Writes,
     /// The growth of all resources, and what the faults leave behind.
     Leaks,
 }
@@ -88,6 +90,7 @@ impl PartKind {
             Self::OldAgain => "old version again",
             Self::Comparison => "comparison",
             Self::Responses => "responses",
+            Self::Writes => "writes",
             Self::Leaks => "leaks",
         }
     }
@@ -119,6 +122,7 @@ impl PartKind {
             | Self::OldAgain
             | Self::Comparison
             | Self::Responses
+            | Self::Writes
             | Self::Leaks => false,
         }
     }

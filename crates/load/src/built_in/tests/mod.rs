@@ -7,6 +7,7 @@ mod grpc;
 mod grpc_libraries;
 mod observer;
 mod tcp;
+mod writes;
 
 use std::{
     cell::RefCell,

@@ -2,12 +2,17 @@
 
 use super::{super::references::check_unique, at, first_problem};
 use crate::PlanError;
-use soak_analysis::load::cause;
+use soak_analysis::{
+    load::cause,
+    writes::{ID, TOKEN},
+};
 use soak_api::{
     Duration,
     spec::{
         connection::{Problem, RequestHeader, ValueSource},
-        load::{BuiltIn, Encoding, GrpcLoad, HttpLoad, LoadAuth, LoadSpec, OAuth2, TcpLoad, Variable},
+        load::{
+            BuiltIn, Encoding, GrpcLoad, HttpLoad, LoadAuth, LoadSpec, OAuth2, TcpLoad, Variable, WriteRequest, Writes,
+        },
     },
 };
 
@@ -97,7 +102,31 @@ fn check_headers(headers: &[RequestHeader], path: &str) -> Result<(), PlanError>
     headers.iter().enumerate().try_for_each(|(index, it)| it.check().map_err(at(&format!("{path}.headers[{index}]"))))
 }
 
+fn check_writes(Writes { requests, interval, limit: _ }: &Writes, path: &str) -> Result<(), PlanError> {
+    first_problem([
+        (!(1..=Writes::MAX_REQUESTS).contains(&requests.len()), "requests", "must have 1 to 8 requests"),
+        (interval.is_some_and(|it| it < Writes::MIN_INTERVAL), "interval", "must be at least 100ms"),
+    ])
+    .map_err(at(path))?;
+    let is_path = |text: &str| text.starts_with('/') && !text.contains(char::is_whitespace);
+    requests.iter().enumerate().try_for_each(|(index, WriteRequest { url, body, read_path, list_path, .. })| {
+        first_problem([
+            (!has_scheme(url), "url", URL),
+            (!body.contains(TOKEN), "body", "must contain {token}, which stands for the unique string of each write"),
+            (
+                !is_path(read_path) || !read_path.contains(ID),
+                "readPath",
+                "must be a path with {id}, such as /items/{id}",
+            ),
+            (!list_path.as_deref().is_none_or(is_path), "listPath", "must be a path, such as /items"),
+        ])
+        .map_err(at(&format!("{path}.requests[{index}]")))
+    })
+}
+
 fn check_http(http: &HttpLoad, path: &str) -> Result<(), PlanError> {
+    first_problem([(http.requests.is_empty(), "requests", "at least one request is required")]).map_err(at(path))?;
+    http.writes.iter().try_for_each(|writes| check_writes(writes, &format!("{path}.writes")))?;
     http.requests.iter().enumerate().try_for_each(|(index, request)| {
         let path = format!("{path}.requests[{index}]");
         first_problem([

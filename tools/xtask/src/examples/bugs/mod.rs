@@ -73,7 +73,15 @@ pub fn deploy(cluster: &Running, name: &str) -> Result<()> {
         inside.run(&["rollout", "status", object, "--timeout=3m"])?;
     }
     eprintln!("To test it:");
-    println!("kubectl soak test deployment/app -n {NAMESPACE} {}", soak.pair.options().join(" "));
+    println!(
+        "kubectl soak test deployment/app -n {NAMESPACE} {}",
+        soak.pair
+            .options()
+            .iter()
+            .map(|it| if it.starts_with('-') { it.clone() } else { format!("'{it}'") })
+            .collect::<Vec<_>>()
+            .join(" ")
+    );
     Ok(())
 }
 

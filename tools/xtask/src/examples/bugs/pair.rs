@@ -111,13 +111,16 @@ impl Pair {
         self.settings.get(key).map_or("", String::as_str)
     }
 
-    /// Returns the options of `kubectl soak test`. No value has a space.
+    /// Returns the options of `kubectl soak test`. A value with a space is in single quotes.
     pub(super) fn options(&self) -> Vec<String> {
         let path = Some(self.setting("ROUTE"))
             .filter(|route| !route.is_empty())
             .into_iter()
             .flat_map(|route| ["--path", route]);
-        path.chain(self.setting("OPTIONS").split_whitespace().map(unquote)).map(String::from).collect()
+        let parts = self.setting("OPTIONS").split('\'').enumerate();
+        let words =
+            parts.flat_map(|(index, part)| if index % 2 == 1 { vec![part] } else { part.split_whitespace().collect() });
+        path.chain(words).map(String::from).collect()
     }
 
     /// Returns the directory of the program, which the pairs of a group can share.
