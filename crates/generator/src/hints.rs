@@ -8,7 +8,7 @@ use crate::{
     options::OptionsExt,
     release::Release,
     slips::give_values,
-    timetable::{Outages, Timetable},
+    timetable::{IDLE_OUTAGE_SECONDS, Outages, Timetable},
     traffic::{NoLoad, Request, Traffic},
     weaknesses, writes,
     yaml::on_one_line,
@@ -338,7 +338,7 @@ impl Design<'_> {
             if faults.outage.is_some() {
                 let Outages { count, seconds } = self.times.outages;
                 actions
-                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s"));
+                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s, or {IDLE_OUTAGE_SECONDS} s if it is idle"));
             }
         }
         if self.repairs() {

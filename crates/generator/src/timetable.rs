@@ -34,6 +34,8 @@ const REPETITIONS: u64 = 3;
 /// Number of dependencies that fail alone in a short soak, and the duration in seconds from which a soak is long.
 pub(crate) const FEW_OUTAGES: u64 = 3;
 const LONG_SECONDS: u64 = 3_600;
+/// Duration of the outage of a dependency without recent traffic. Many caches keep their entries for a minute.
+pub(crate) const IDLE_OUTAGE_SECONDS: u64 = 70;
 /// Time that a short stall needs with its recovery, in seconds.
 const SHORT_STALL_SECONDS: u64 = 15;
 /// Time that an outage needs for its start and for the recovery, in seconds.

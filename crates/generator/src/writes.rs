@@ -5,7 +5,7 @@ use crate::{
     requests::{Expectation, HttpRequest, Requests, encode_path, find_placeholders},
 };
 use soak_analysis::writes::{ID, TOKEN};
-use soak_api::{Duration, advice, advice::TestOption, spec::load::Writes};
+use soak_api::{advice, advice::TestOption, spec::load::Writes};
 
 /// Maximum length of the body that the user names, in bytes.
 const MAX_BODY: usize = 4_096;
@@ -107,14 +107,12 @@ pub(crate) fn parse(options: &TestOptions) -> Result<Option<Named>, Refusal> {
     })))
 }
 
-/// Returns the time between two writes, and their limit, for a soak of some seconds. A long soak spreads the default limit over its time.
-pub(crate) fn pace(seconds: u64) -> (Duration, u32) {
+/// Returns the writes per minute and their limit for a soak of some seconds. A long soak spreads the default limit over its time.
+pub(crate) fn pace(seconds: u64) -> (u32, u32) {
     // Repeated faults and repairs make a soak longer than planned.
-    let milliseconds = 2 * 1_000 * seconds;
-    let interval =
-        Writes::DEFAULT_INTERVAL.max(Duration::from_millis(milliseconds.div_ceil(Writes::DEFAULT_LIMIT.into())));
-    let count = u128::from(milliseconds) / interval.as_std().as_millis();
-    (interval, count.next_multiple_of(100).try_into().unwrap_or(Writes::DEFAULT_LIMIT))
+    let minutes = u32::try_from((2 * seconds).div_ceil(60)).unwrap_or(u32::MAX).max(1);
+    let per_minute = (Writes::DEFAULT_LIMIT / minutes).clamp(1, Writes::DEFAULT_PER_MINUTE);
+    (per_minute, (per_minute * minutes).min(Writes::DEFAULT_LIMIT).next_multiple_of(200))
 }
 
 /// Says how many items a soak of some seconds creates, and whether it can delete them.

@@ -34,7 +34,7 @@ loads:
         insecureSkipVerify: false
       checkResponses: true
       writes:
-        interval: 1s
+        perMinute: 60
         limit: 5000
         requests:
           - {name: note, url: "https://shop/notes", body: '{"text": "{token}"}', readPath: "/notes/{id}", listPath: /notes, delete: true}

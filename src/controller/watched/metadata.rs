@@ -46,12 +46,18 @@ pub(super) struct ReadAnnotations {
     test_command: Option<String>,
     #[serde(rename = "soak.dev/test-plan")]
     test_plan: Option<String>,
+    #[serde(rename = "soak.dev/test-file")]
+    test_file: Option<String>,
 }
 
 impl ReadAnnotations {
     /// Returns those with which `kubectl soak test` describes its run, unless they are too long.
     fn into_test_annotations(self) -> Option<BTreeMap<String, String>> {
-        let all = [(label::TEST_COMMAND, self.test_command), (label::TEST_PLAN, self.test_plan)];
+        let all = [
+            (label::TEST_COMMAND, self.test_command),
+            (label::TEST_PLAN, self.test_plan),
+            (label::TEST_FILE, self.test_file),
+        ];
         let present = all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
         let kept: BTreeMap<_, _> = present.filter(|(_, text)| text.len() <= MAX_ANNOTATION).collect();
         (!kept.is_empty()).then_some(kept)
@@ -96,4 +102,17 @@ fn shorten_finalizers(all: Vec<String>) -> Vec<String> {
 
 pub(crate) fn metadata<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
     ReadMetadata::deserialize(deserializer).map(ObjectMeta::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn annotations_of_test_command_reach_planner() {
+        let kept = [label::TEST_COMMAND, label::TEST_FILE, label::TEST_PLAN];
+        let annotations: BTreeMap<_, _> = kept.into_iter().chain(["other"]).map(|name| (name, "x")).collect();
+        let read = metadata(serde_json::json!({"annotations": annotations})).unwrap();
+        assert_eq!(read.annotations.unwrap().keys().collect::<Vec<_>>(), kept);
+    }
 }

@@ -3302,14 +3302,15 @@ spec:
                           description: Writes that are read back, in addition to `rate`.
                           nullable: true
                           properties:
-                            interval:
-                              description: Time between two writes, at least 100ms. Defaults to 333ms.
-                              maxLength: 32
-                              nullable: true
-                              type: string
                             limit:
                               description: Maximum number of writes. Defaults to 10,000.
                               maximum: 1000000.0
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            perMinute:
+                              description: Number of writes per minute. Defaults to 180.
+                              maximum: 600.0
                               minimum: 1.0
                               nullable: true
                               type: integer
@@ -6581,14 +6582,15 @@ spec:
                                     description: Writes that are read back, in addition to `rate`.
                                     nullable: true
                                     properties:
-                                      interval:
-                                        description: Time between two writes, at least 100ms. Defaults to 333ms.
-                                        maxLength: 32
-                                        nullable: true
-                                        type: string
                                       limit:
                                         description: Maximum number of writes. Defaults to 10,000.
                                         maximum: 1000000.0
+                                        minimum: 1.0
+                                        nullable: true
+                                        type: integer
+                                      perMinute:
+                                        description: Number of writes per minute. Defaults to 180.
+                                        maximum: 600.0
                                         minimum: 1.0
                                         nullable: true
                                         type: integer

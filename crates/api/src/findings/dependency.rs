@@ -53,6 +53,11 @@ impl Dependency {
         format!("dependency{rank}Addresses")
     }
 
+    /// Returns the name of the output that exists only if it had no packet right before the fault, as behind a cache.
+    pub fn idle_output(rank: u64) -> String {
+        format!("dependency{rank}Idle")
+    }
+
     /// Returns the dependencies for the traffic of each target of a fault, the busiest one first.
     pub fn find<'a>(pods: impl Iterator<Item = &'a [PeerTraffic]>) -> Vec<Self> {
         let describe = |(name, group): (String, Group)| Self {
@@ -79,6 +84,7 @@ impl Dependency {
         let mut all = vec![(Self::ALL_ADDRESSES.to_owned(), join(&|_| true))];
         for (rank, (_, group)) in (1..=Self::MAX_RANK).zip(&ranked) {
             all.push((Self::port_output(rank), group.port.to_string()));
+            all.extend((group.busy_percent == 0).then(|| (Self::idle_output(rank), true.to_string())));
             all.push((Self::addresses_output(rank), join(&|address| group.addresses.contains(address))));
         }
         all.into_iter().map(|(name, text)| (name, OutputValue::Text(text))).collect()

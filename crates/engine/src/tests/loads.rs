@@ -133,8 +133,10 @@ fn wrong_data_in_last_tick_fails_run() {
     ];
     for (edit, id) in edits {
         let write = json!({"name": "new", "url": "http://shop/items", "body": "{token}", "readPath": "/items/{id}"});
-        let mut world =
-            World::new(under_load(1, json!({"http": {"checkResponses": true, "writes": {"requests": [write]}}})));
+        let mut world = World::new(under_load(
+            1,
+            json!({"http": {"requests": [{"name": "home", "url": "http://shop/"}], "checkResponses": true, "writes": {"requests": [write]}}}),
+        ));
         world.edit_tick = edit;
         let status = world.run_for(HOUR);
         assert_eq!((status.phase, &*status.findings[0].id), (RunPhase::Failed, id), "{}", status.message);

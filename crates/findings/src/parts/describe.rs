@@ -25,6 +25,7 @@ use soak_api::{
 const MAX_DEPENDENCIES: usize = 60;
 /// Latency in seconds from which a part waits for the verdict, if the limit isn't known yet.
 const SLOW_SECONDS: f64 = 1.0;
+const NO_CONNECTION: &str = "the service keeps no connection open";
 const OUTAGE: PartKind = PartKind::Experiment(ExperimentKind::Outage);
 
 pub(super) struct Table<'a> {
@@ -310,6 +311,17 @@ impl<'a> Table<'a> {
         if let Some(problem) = self.problem(kind) {
             return Some(problem);
         }
+        if kind == PartKind::Experiment(ExperimentKind::DeadConnections)
+            && self.is_final()
+            && self.steps(kind).is_empty()
+        {
+            // A reset that finds no connection skips this fault.
+            let reset = self.steps(PartKind::Experiment(ExperimentKind::Reset));
+            let has_found_none = |step: &&StepRecord| {
+                step.experiment().effect.shortfall.is_some() && step.experiment().effect.peers.is_none()
+            };
+            return reset.iter().any(has_found_none).then(|| row(kind, Mark::Skipped, NO_CONNECTION));
+        }
         let mut steps = self.steps(kind);
         steps.retain(|step| step.experiment().uncertainty.is_none());
         let last = steps.last()?;
@@ -335,7 +347,7 @@ impl<'a> Table<'a> {
             (StepState::Succeeded, None)
                 if peers.is_none() && kind == PartKind::Experiment(ExperimentKind::DeadConnections) =>
             {
-                row(kind, Mark::Skipped, "the service keeps no connection open")
+                row(kind, Mark::Skipped, NO_CONNECTION)
             }
             (StepState::Succeeded, None) => row(kind, Mark::Skipped, format!("{start}had no effect")),
             (_, Some(_)) if let Some(symptom) = self.warning(kind) => row(kind, Mark::Warning, start + &symptom),

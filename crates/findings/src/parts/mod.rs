@@ -9,7 +9,7 @@ mod writes;
 
 use crate::{Run, checks::MAX_CHECKS};
 use soak_api::{
-    checkpoint::Cause,
+    checkpoint::{Cause, RunPhase},
     findings::{ExperimentKind, Finding, FindingKind},
     records::{CycleRecord, SummaryRecord},
     status::test_plan::PartKind,
@@ -89,6 +89,15 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
         | Kind::Unproven
         | Kind::NotTested
         | Kind::Other => locate(run, finding),
+    }
+}
+
+/// Returns the mark and the result for wrong data that is no finding, because of the verdict or the options.
+fn describe_uncounted(run: &Run<'_>, symptom: &str) -> (Mark, String) {
+    if run.summary.verdict.phase == RunPhase::Inconclusive {
+        (Mark::Unclear, format!("some were {symptom}, but the cause can be outside of the pods"))
+    } else {
+        (Mark::Ok, format!("some were {symptom}, which the test allows"))
     }
 }
 

@@ -8,6 +8,10 @@ use soak_api::{advice, advice::TestOption, findings::ExperimentKind, format};
 /// Returns the mark and the result. They claim only what the load could have shown.
 pub(super) fn describe(run: &Run<'_>) -> Option<(Mark, String)> {
     let results = wrong_responses::results(run).next()?;
+    let has_mix_up = results.mix_ups.is_some() || run.incidents.faults.iter().any(|it| it.mix_ups.is_some());
+    if has_mix_up || wrong_responses::empty(run).next().is_some() {
+        return Some(super::describe_uncounted(run, "wrong or empty"));
+    }
     if results.compared == 0 {
         let reason = match results.responses {
             _ if results.has_learned_fault => "a network fault began while the load was learning them",
@@ -17,7 +21,8 @@ pub(super) fn describe(run: &Run<'_>) -> Option<(Mark, String)> {
         return Some((Mark::Skipped, reason.into()));
     }
     let mut faults = run.incidents.faults.iter().filter(|it| it.shortfalls < it.times);
-    let had_outage = faults.any(|it| it.fault.behavior.is_some_and(ExperimentKind::cuts_dependency_off));
+    let had_outage = results.empty_since.is_empty()
+        && faults.any(|it| it.fault.behavior.is_some_and(ExperimentKind::cuts_dependency_off));
     let hint = run
         .word(advice!["a mix-up needs several URLs, such as /items/{id} with ", TestOption::Parameter.set("id=1..20")]);
     let claim = match (results.distinct_urls > 0, had_outage) {

@@ -14,6 +14,12 @@ fn sum(run: &Run<'_>, figure: impl Fn(&WriteResults) -> u64) -> u64 {
 
 /// Returns the mark and the result if no finding comes from the writes. They count only those that could have shown a loss.
 pub(super) fn describe(run: &Run<'_>) -> (Mark, String) {
+    let is_wrong = |it: &WriteResults| {
+        it.certain_losses().or(it.certain_wipe()).or(it.certain_alternation()).or(it.duplicates().as_ref()).is_some()
+    };
+    if results(run).any(is_wrong) {
+        return super::describe_uncounted(run, "lost or stored twice");
+    }
     let is_telling = |it: &WriteResults| it.kept > 0 && it.expired == 0;
     let kept = sum(run, |it| if is_telling(it) { it.kept } else { 0 });
     if kept == 0 {

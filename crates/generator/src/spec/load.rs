@@ -160,9 +160,13 @@ impl Builder<'_> {
             list_path: write.list_path.as_deref().map(escape),
             delete: (write.deletion == Deletion::Impossible).then_some(false),
         };
-        let (interval, limit) = writes::pace(self.design.times.total_seconds);
-        let interval = Some(interval).filter(|it| *it != Writes::DEFAULT_INTERVAL);
-        Some(Writes { requests: traffic.writes()?.writes.iter().map(convert).collect(), interval, limit: Some(limit) })
+        let (per_minute, limit) = writes::pace(self.design.times.total_seconds);
+        let per_minute = Some(per_minute).filter(|it| *it != Writes::DEFAULT_PER_MINUTE);
+        Some(Writes {
+            requests: traffic.writes()?.writes.iter().map(convert).collect(),
+            per_minute,
+            limit: Some(limit),
+        })
     }
 
     fn http_request(&mut self, request: &HttpRequest, traffic: &Traffic, of_probe: &[(String, String)]) -> LoadRequest {

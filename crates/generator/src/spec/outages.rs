@@ -6,7 +6,10 @@ use super::{
     Builder,
     steps::{self, phase, sleep},
 };
-use crate::{Design, timetable::RECONNECT_SECONDS};
+use crate::{
+    Design,
+    timetable::{IDLE_OUTAGE_SECONDS, RECONNECT_SECONDS},
+};
 use soak_api::{
     Duration, Phase, Reason, Step,
     findings::{Dependency, ExperimentKind},
@@ -52,7 +55,9 @@ impl Builder<'_> {
         template["network"]["ports"] = json!([format!("${{int({outputs}.{port})}}")]);
         template["network"]["except"] =
             format!("${{{outputs}.{all}.split(',').filter(it, !(it in {outputs}.{own}.split(',')))}}").into();
-        template["duration"] = json!(Duration::from_secs(self.design.times.outages.seconds));
+        let [usual, long] = [self.design.times.outages.seconds, IDLE_OUTAGE_SECONDS].map(Duration::from_secs);
+        template["duration"] =
+            format!("${{has({outputs}.{}) ? '{long}' : '{usual}'}}", Dependency::idle_output(rank)).into();
         template["recovery"]["examine"] = true.into();
         steps::inject(name, template)
     }

@@ -31,6 +31,7 @@ fn outage_lasts_until_slowest_probe_reacts() {
         let container = &mut workload.pods.template.spec.as_mut().unwrap().containers[0];
         container.readiness_probe.as_mut().unwrap().period_seconds = Some(1);
         container.liveness_probe = Some(typed(probe));
+        let expected = format!("${{has(steps.stall.outputs.dependency1Idle) ? '1m10s' : '{expected}'}}");
         assert_eq!(outages(&plan(&workload, "all", None))[0]["duration"], expected);
     }
 }

@@ -129,7 +129,7 @@ impl Inputs {
     }
 
     fn writes(&mut self, http: &HttpLoad) -> Option<Writes> {
-        let load::Writes { requests, interval, limit } = http.writes.clone()?;
+        let load::Writes { requests, per_minute, limit } = http.writes.clone()?;
         let convert = |load::WriteRequest { name, url, body, read_path, list_path, delete }| {
             let method = if url.contains(TOKEN) { "PUT" } else { "POST" }.into();
             let request =
@@ -138,7 +138,7 @@ impl Inputs {
         };
         Some(Writes {
             requests: requests.into_iter().map(convert).collect(),
-            interval: interval.unwrap_or(load::Writes::DEFAULT_INTERVAL).as_std(),
+            interval: Duration::from_mins(1) / per_minute.unwrap_or(load::Writes::DEFAULT_PER_MINUTE).max(1),
             limit: limit.unwrap_or(load::Writes::DEFAULT_LIMIT),
             audit_age: Writes::AUDIT_AGE,
         })

@@ -3,17 +3,17 @@
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Duration;
-
 /// Writes with unique strings, which show whether the service loses or duplicates data.
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Writes {
     /// Requests that create an item. They take turns.
     #[schemars(length(min = 1, max = 8))]
     pub requests: Vec<WriteRequest>,
-    /// Time between two writes, at least 100ms. Defaults to 333ms.
-    pub interval: Option<Duration>,
+    /// Number of writes per minute. Defaults to 180.
+    #[schemars(range(min = 1, max = Writes::MAX_PER_MINUTE))]
+    pub per_minute: Option<u32>,
     /// Maximum number of writes. Defaults to 10,000.
     #[schemars(range(min = 1, max = 1_000_000))]
     pub limit: Option<u32>,
@@ -45,10 +45,10 @@ pub struct WriteRequest {
 impl Writes {
     /// Maximum number of requests.
     pub const MAX_REQUESTS: usize = 8;
-    /// Default of `interval`.
-    pub const DEFAULT_INTERVAL: Duration = Duration::from_millis(333);
-    /// Smallest `interval`.
-    pub const MIN_INTERVAL: Duration = Duration::from_millis(100);
+    /// Default of `perMinute`.
+    pub const DEFAULT_PER_MINUTE: u32 = 180;
+    /// Maximum of `perMinute`.
+    pub const MAX_PER_MINUTE: u32 = 600;
     /// Default of `limit`.
     pub const DEFAULT_LIMIT: u32 = 10_000;
 }

@@ -41,7 +41,7 @@ impl Changes {
             let name = format!("{}/{}", plan.name, step_plan.path);
             if latest == Some(index)
                 && !status.tested_faults.contains_key(&name)
-                && has_missed_calls(step_plan, step, context)
+                && has_missed_calls(step_plan, step, phase, context)
             {
                 changes.repeated = Some(index);
                 break;
@@ -92,7 +92,7 @@ pub(super) fn has_restart(step: &StepStatus, status: &RunState) -> bool {
 }
 
 /// Returns whether a fault has found nothing to act on, although the pods have called another server before. A cache can hide that for a minute.
-fn has_missed_calls(plan: &StepPlan, step: &StepStatus, context: &Context<'_>) -> bool {
+fn has_missed_calls(plan: &StepPlan, step: &StepStatus, phase: &PhaseStatus, context: &Context<'_>) -> bool {
     let monitors = plan.residue_monitors.iter().filter_map(|monitor| context.observations.monitors.get(monitor));
     let containers = monitors.flat_map(|observation| &observation.inspections.readings);
     let mut sockets = containers.filter_map(|container| container.inspection.series(&Resource::Sockets));
@@ -100,6 +100,7 @@ fn has_missed_calls(plan: &StepPlan, step: &StepStatus, context: &Context<'_>) -
         && plan.experiment_kind().is_some_and(ExperimentKind::cuts_dependency_off)
         && step.earlier_faults() + 1 < MAX_OCCURRENCES
         && step.repetitions.iter().flat_map(|it| &it.experiment).all(|earlier| earlier.effect.peers.is_none())
+        && phase.steps.iter().all(|other| other.experiment().effect.peers.is_none())
         && has_found_no_peer(step)
         && sockets.any(|series| series.has_had_peer)
 }

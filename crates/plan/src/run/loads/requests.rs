@@ -102,10 +102,14 @@ fn check_headers(headers: &[RequestHeader], path: &str) -> Result<(), PlanError>
     headers.iter().enumerate().try_for_each(|(index, it)| it.check().map_err(at(&format!("{path}.headers[{index}]"))))
 }
 
-fn check_writes(Writes { requests, interval, limit: _ }: &Writes, path: &str) -> Result<(), PlanError> {
+fn check_writes(Writes { requests, per_minute, limit: _ }: &Writes, path: &str) -> Result<(), PlanError> {
     first_problem([
         (!(1..=Writes::MAX_REQUESTS).contains(&requests.len()), "requests", "must have 1 to 8 requests"),
-        (interval.is_some_and(|it| it < Writes::MIN_INTERVAL), "interval", "must be at least 100ms"),
+        (
+            per_minute.is_some_and(|it| !(1..=Writes::MAX_PER_MINUTE).contains(&it)),
+            "perMinute",
+            "must be from 1 to 600",
+        ),
     ])
     .map_err(at(path))?;
     let is_path = |text: &str| text.starts_with('/') && !text.contains(char::is_whitespace);
