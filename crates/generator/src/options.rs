@@ -69,6 +69,12 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
     if options.body.is_some() && options.write.is_none() {
         return Err(Refusal::invalid(TestOption::Body, advice!["requires ", TestOption::Write]));
     }
+    if options.write.is_some() && options.rate == Some(0) {
+        return Err(Refusal::invalid(
+            TestOption::Write,
+            advice!["needs a load, so it must not be set together with ", TestOption::Rate.set(0)],
+        ));
+    }
     writes::parse(options)?;
     Selection::new(&options.faults, false).resolve()?;
     slips::check(options)

@@ -92,7 +92,7 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
     }
 }
 
-/// Returns the mark and the result for wrong data that is no finding, because of the verdict or the options.
+/// Returns the mark and the result for wrong data whose finding the verdict or the options have removed.
 fn describe_uncounted(run: &Run<'_>, symptom: &str) -> (Mark, String) {
     if run.summary.verdict.phase == RunPhase::Inconclusive {
         (Mark::Unclear, format!("some were {symptom}, but the cause can be outside of the pods"))

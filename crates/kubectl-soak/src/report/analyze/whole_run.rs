@@ -70,9 +70,7 @@ pub(crate) fn faults(run: &RunRecords, report: &Report) -> Vec<FaultSummary> {
     let (ended, failed) = (sum(|it| it.cycles.saturating_sub(it.inconclusive)), sum(|it| it.failed));
     let describe = |counts: &FaultCounts| {
         let name = MetricName::Output { step: &counts.step, output: InjectStep::TIME_TO_RECOVER };
-        // These times include the fault itself, so they would contradict the table of a test.
-        let has_times = run.test_plan().is_none();
-        let recovery = report.metrics.iter().find(|metric| has_times && MetricName::parse(&metric.name) == name);
+        let recovery = report.metrics.iter().find(|metric| MetricName::parse(&metric.name) == name);
         FaultSummary {
             counts: counts.clone(),
             other_cycles: ended.saturating_sub(counts.cycles),
@@ -80,7 +78,7 @@ pub(crate) fn faults(run: &RunRecords, report: &Report) -> Vec<FaultSummary> {
             lacks_recovery: lacks_recovery(run, counts),
             median_recovery_seconds: recovery.map(|metric| metric.p50.value),
             max_recovery_seconds: recovery.map(|metric| metric.max),
-            median_after_revert_seconds: median_after_revert(run, counts).filter(|_| has_times),
+            median_after_revert_seconds: median_after_revert(run, counts),
         }
     };
     history.faults.iter().map(describe).collect()

@@ -82,7 +82,7 @@ pub(super) fn render(report: &Report, run: &RunRecords) -> String {
         add_line(&mut out, format_args!("- {}", escape(&note)));
     }
     add_checks(&mut out, report);
-    add_table(&mut out, "fault", &table::fault_table(report), MAX_ROWS);
+    add_table(&mut out, "fault", &table::fault_table(report, test.is_some()), MAX_ROWS);
     add_counts(&mut out, report);
     add_loads(&mut out, report);
     add_comparison(&mut out, report);

@@ -52,7 +52,7 @@ impl Table {
 }
 
 /// Returns a row for each fault, with the worst of its effects on a load.
-pub(super) fn fault_table(report: &Report) -> Table {
+pub(super) fn fault_table(report: &Report, is_test: bool) -> Table {
     let or_none = |text: Option<String>| text.unwrap_or_else(|| NONE.to_owned());
     let share = |part: u32, all: u32| or_none((all > 0).then(|| format!("{} of {}", count(part), count(all))));
     let is_load_recovery =
@@ -66,8 +66,10 @@ pub(super) fn fault_table(report: &Report) -> Table {
             .flat_map(|load| &load.faults)
             .filter(|it| (&it.worst.phase, &it.worst.step) == (phase, step));
         let worst = effects.max_by_key(|it| it.failed_requests);
-        let recovery =
-            |seconds: Option<f64>| if fault.lacks_recovery { NONE.to_owned() } else { or_none(seconds.map(duration)) };
+        // These times include the fault itself, so they would contradict the parts of a test.
+        let recovery = |seconds: Option<f64>| {
+            if fault.lacks_recovery || is_test { NONE.to_owned() } else { or_none(seconds.map(duration)) }
+        };
         let load_recovery = MetricName::Output { step, output: InjectStep::LOAD_RECOVERY };
         let load_recovery = report.metrics.iter().find(|metric| MetricName::parse(&metric.name) == load_recovery);
         let mut failures = report.failures.iter().filter(|it| (&it.phase, &it.step) == (phase, step));

@@ -1,10 +1,10 @@
-//! Sentences about the load that was not sent, and about the faults that users have felt.
+//! Sentences about the load that was not sent, about its data, and about the faults that users have felt.
 
 use super::format::{self, share};
 use crate::report::document::{FaultReport, LoadReport, Report};
-use soak_api::{MetricName, RequestFigure, spec::criteria::Statistic};
+use soak_api::{MetricName, RequestFigure, findings::WriteResults, records::LoadRecord, spec::criteria::Statistic};
 
-/// Returns sentences about the load that was not sent, and about the faults that users have felt.
+/// Returns sentences about the load that was not sent, about its data, and about the faults that users have felt.
 pub(crate) fn notes(report: &Report) -> Vec<String> {
     let mut found = Vec::new();
     for LoadReport { results, faults, .. } in &report.loads {
@@ -26,6 +26,7 @@ pub(crate) fn notes(report: &Report) -> Vec<String> {
         if results.resent > 0 {
             found.push(format!("The load {name} sent {} requests again that the server had not read.", results.resent));
         }
+        found.extend(describe_data(results));
         // Without all records, only the table of faults has complete counts. A failed check has its own.
         let needs_counts = report.stored as u64 >= report.cycles.completed.into()
             && !report.has_failed(MetricName::load(name, RequestFigure::Outcomes), Statistic::FailureRate);
@@ -47,4 +48,20 @@ pub(crate) fn notes(report: &Report) -> Vec<String> {
         }));
     }
     found
+}
+
+/// Returns sentences about the responses that a load has compared, and about its writes.
+fn describe_data(load: &LoadRecord) -> impl Iterator<Item = String> {
+    let name = &load.name;
+    let content = load.content.iter().filter(|content| content.compared > 0).map(move |content| {
+        let responses = format::counted(content.responses, "response");
+        format!("The load {name} compared {} of {responses} with the usual ones of their URLs.", content.compared)
+    });
+    let writes = load.writes.values().filter(|writes| writes.acknowledged > 0).map(
+        |WriteResults { title, acknowledged, kept, removed, .. }| {
+            let (all, rest) = (format::counted(*acknowledged, "write"), acknowledged.saturating_sub(*removed));
+            format!("Of {all} by {title}, {kept} still existed at their last read, and {rest} remain in the service.")
+        },
+    );
+    content.chain(writes)
 }

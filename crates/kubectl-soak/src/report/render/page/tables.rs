@@ -31,7 +31,7 @@ pub(super) fn all(report: &Report, run: &RunRecords) -> Value {
     let (compared, not_compared) = report.baseline.as_ref().map(|it| comparison::split_comparison(&it.metrics)).unzip();
     context! {
         operations => Value::from(Serde(table::operation_table(report))),
-        faults => Value::from(Serde(table::fault_table(report))),
+        faults => Value::from(Serde(table::fault_table(report, run.test_plan().is_some()))),
         loads => report.loads.iter().map(load_section).collect::<Vec<_>>(),
         alerts => alert_rows(report),
         snapshots => snapshot_rows(run),
