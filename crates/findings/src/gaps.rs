@@ -199,8 +199,11 @@ fn leak_gaps(run: &Run<'_>, check: &CheckResult) -> Vec<Found> {
 /// Returns a gap for the faults that have done less than their specs say. Those with the same reason share one.
 fn shortfalls(run: &Run<'_>) -> Vec<Found> {
     let mut groups: Vec<Vec<&FaultResult>> = Vec::new();
-    // The table of a test says that the service calls nothing, and the gap of an outage names its dependency.
-    let is_named = |it: &FaultResult| run.is_test() && has_no_peers(it) || it.outage.is_some();
+    // The table of a test says that the service calls nothing, the gap of an outage names its dependency, and empty
+    // responses are an effect although they succeed.
+    let is_named = |it: &FaultResult| {
+        run.is_test() && has_no_peers(it) || it.outage.is_some() || dependencies::has_empty_responses(run, it)
+    };
     let is_gap =
         |result: &&FaultResult| result.shortfall.is_some() && result.uncertainty.is_none() && !is_named(result);
     for result in run.incidents.faults.iter().filter(is_gap) {

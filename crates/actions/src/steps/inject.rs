@@ -184,7 +184,7 @@ fn describe_end(
         peers: figures.describe_peers(),
         shortfall: status.describe_shortfall(),
         hung_connections: figures.hung_connections,
-        mix_ups: figures.mix_ups.clone().filter(soak_analysis::content::MixUps::is_valid),
+        mix_ups: figures.mix_ups.clone(),
         ..Effect::default()
     };
     result.outputs.extend(

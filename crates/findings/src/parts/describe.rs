@@ -7,6 +7,7 @@ use crate::{
     Run,
     checks::residues,
     evidence::{self, NETWORK},
+    rules::wrong_responses,
     words::{counted, whole_seconds},
 };
 use soak_api::{
@@ -338,11 +339,17 @@ impl<'a> Table<'a> {
         let peers = results.clone().find_map(|it| it.effect.peers.as_ref());
         let start = peers.map_or_default(|peers| format!("{}, ", text::cut(peers, MAX_DEPENDENCIES)));
         let was_void = last.fault().is_some_and(|fault| fault.had_no_effect);
+        let mut emptying =
+            wrong_responses::empty(self.run).flat_map(|it| &it.faults).filter_map(|path| path.split_once('/'));
+        let had_empty_responses = emptying.any(|(phase, step)| self.plan.part_of_step(phase, step) == kind);
         Some(match (last.state, slowest) {
             (StepState::Failed, _) if self.findings.iter().any(|it| !it.kind.is_gap()) => {
                 row(kind, Mark::Failed, "didn't recover")
             }
             (StepState::Failed, _) => row(kind, Mark::Unclear, "didn't recover"),
+            (StepState::Succeeded, _) if had_empty_responses => {
+                row(kind, Mark::Warning, start + "responses were empty")
+            }
             (StepState::Succeeded, None) if was_void => row(kind, Mark::Unclear, format!("{start}had no effect")),
             (StepState::Succeeded, None)
                 if peers.is_none() && kind == PartKind::Experiment(ExperimentKind::DeadConnections) =>

@@ -29,8 +29,10 @@ pub(super) fn foreign(run: &Run<'_>) -> Option<(Claim, Place)> {
     let of_loads = results(run).filter_map(|it| Some((it.mix_ups.as_ref()?, it.mix_ups_during.clone())));
     let of_bursts = run.incidents.faults.iter().filter_map(|it| Some((it.mix_ups.as_ref()?, Some(it.fault.path()))));
     let all: Vec<(&MixUps, Option<String>)> = of_loads.chain(of_bursts).collect();
-    let MixUps { count, at, url, other_url, fields } = MixUps::sum(all.iter().map(|(mix_ups, _)| *mix_ups))?;
-    let (_, during) = all.into_iter().min_by_key(|(mix_ups, _)| mix_ups.at)?;
+    let count = all.iter().fold(0_u64, |sum, (mix_ups, _)| sum.saturating_add(mix_ups.count));
+    // The part with most of them is the surest way to repeat them.
+    let (MixUps { at, url, other_url, fields, .. }, during) =
+        all.into_iter().max_by_key(|(mix_ups, _)| mix_ups.count)?;
     let fault = during.as_deref().filter(|it| it.contains('/')).map(|path| run.fault(path));
     let kind = fault.as_ref().and_then(|fault| fault.behavior);
     let time = match &fault {
@@ -48,7 +50,7 @@ pub(super) fn foreign(run: &Run<'_>) -> Option<(Claim, Place)> {
         ),
         fix: if cancels_calls { SHIFTED_REPLIES } else { SHARED_STATE }.into(),
     };
-    Some((claim, Place::during(during, DateTime::from_timestamp_millis(at))))
+    Some((claim, Place::during(during, DateTime::from_timestamp_millis(*at))))
 }
 
 fn has_error(empty: &EmptyResponses) -> bool {

@@ -9,6 +9,7 @@ use crate::{
     declared_containers, ephemeral,
     faults::{FaultContext, revert_failure},
 };
+use soak_analysis::content::MixUps;
 use soak_api::{
     spec::fault::Fault,
     status::injection::{FaultFigures, FaultObject, ObjectRef},
@@ -69,6 +70,7 @@ pub(crate) async fn collect(
     }
     let error = reported.error.map(|error| text::cut(&error, text::MESSAGE));
     let figures = FaultFigures {
+        mix_ups: reported.mix_ups.clone().filter(MixUps::is_valid),
         clients: reported.clients,
         responses: reported.responses,
         proxy,
@@ -96,7 +98,8 @@ mod tests {
 
     #[tokio::test]
     async fn figures_of_worker_outlast_failed_read() {
-        let end = json!({"name": "main", "state": {"terminated": {"message": r#"{"clients": 7}"#}}});
+        let end =
+            json!({"name": "main", "state": {"terminated": {"message": r#"{"clients": 7, "mixUps": {"count": 2}}"#}}});
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": "worker", "uid": "u", "labels": {label::INJECTION_UID: "i"}},
@@ -115,6 +118,6 @@ mod tests {
         .await;
         assert!(matches!(first, Some(EntryObservation::Retrying { .. })), "{first:?}");
         let Some(EntryObservation::HelperExited { figures: Some(figures), .. }) = second else { panic!("{second:?}") };
-        assert_eq!(figures.clients, Some(7));
+        assert_eq!((figures.clients, figures.mix_ups.map(|it| it.count)), (Some(7), Some(2)));
     }
 }

@@ -55,12 +55,19 @@ fn describe_data(load: &LoadRecord) -> impl Iterator<Item = String> {
     let name = &load.name;
     let content = load.content.iter().filter(|content| content.compared > 0).map(move |content| {
         let responses = format::counted(content.responses, "response");
-        format!("The load {name} compared {} of {responses} with the usual ones of their URLs.", content.compared)
+        format!(
+            "The load {name} compared {} of {responses} with the usual ones of their URLs.",
+            format::count(content.compared)
+        )
     });
     let writes = load.writes.values().filter(|writes| writes.acknowledged > 0).map(
         |WriteResults { title, acknowledged, kept, removed, .. }| {
             let (all, rest) = (format::counted(*acknowledged, "write"), acknowledged.saturating_sub(*removed));
-            format!("Of {all} by {title}, {kept} still existed at their last read, and {rest} remain in the service.")
+            format!(
+                "Of {all} by {title}, {} still existed at their last read, and {} remain in the service.",
+                format::count(*kept),
+                format::count(rest)
+            )
         },
     );
     content.chain(writes)
