@@ -576,6 +576,7 @@ spec:
                           enum:
                           - Random
                           - Oldest
+                          - Newest
                           nullable: true
                           type: string
                         owner:
@@ -1699,11 +1700,25 @@ spec:
                 nullable: true
                 properties:
                   examine:
-                    description: Whether the run also examines what the service does while its connections are `Reset` or `Dead`, which can give warnings and an error about the readiness probe. Requires `load`.
+                    description: Whether the run also examines what the service does while its `connections` have a fault, or after `podKill` has deleted the pods of a dependency. That can give warnings, and an error about the readiness probe. Requires `load` or `monitor`.
                     nullable: true
                     type: boolean
                   load:
                     description: Name of a load of the run that must be as healthy as before the first fault, for 5s, while each target is ready. Only for the template of an `inject` step. Dead connections last until then.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  minDuration:
+                    description: Time after which an examined `Reset` ends, unless the memory of its targets still grows. Defaults to its `duration`.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                  monitor:
+                    description: Name of a `podLeaks` monitor whose pods must again have their usual connections and traffic, as a queue worker does. Only for the template of an `inject` step.
                     maxLength: 128
                     minLength: 1
                     nullable: true
@@ -2162,6 +2177,7 @@ spec:
                     enum:
                     - Random
                     - Oldest
+                    - Newest
                     nullable: true
                     type: string
                   owner:
@@ -2784,6 +2800,9 @@ spec:
                                 description: Number of open connections.
                                 minimum: 0.0
                                 type: integer
+                              isPod:
+                                description: Whether the address is that of a pod.
+                                type: boolean
                               name:
                                 description: Name of its Service or pod with the port, if that is in the namespace of the target.
                                 nullable: true

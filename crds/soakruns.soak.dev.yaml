@@ -3342,6 +3342,12 @@ spec:
                                     maxLength: 2048
                                     minLength: 1
                                     type: string
+                                  until:
+                                    description: Text that the read must contain in the end, such as `"status":"done"`. It makes each write a job. Whitespace doesn't count.
+                                    maxLength: 256
+                                    minLength: 1
+                                    nullable: true
+                                    type: string
                                   url:
                                     description: URL of a `POST`. If it has `{token}`, the method is `PUT`.
                                     maxLength: 2048
@@ -6621,6 +6627,12 @@ spec:
                                               description: Path that returns the item, with `{id}` for its ID.
                                               maxLength: 2048
                                               minLength: 1
+                                              type: string
+                                            until:
+                                              description: Text that the read must contain in the end, such as `"status":"done"`. It makes each write a job. Whitespace doesn't count.
+                                              maxLength: 256
+                                              minLength: 1
+                                              nullable: true
                                               type: string
                                             url:
                                               description: URL of a `POST`. If it has `{token}`, the method is `PUT`.
@@ -10253,7 +10265,7 @@ spec:
                     description: Whether warnings are errors, which fail the test.
                     type: boolean
                   faults:
-                    description: 'Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle, or the groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.'
+                    description: 'Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, crash, restart, kill and lifecycle, or the groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.'
                     items:
                       maxLength: 160
                       type: string
@@ -10474,6 +10486,32 @@ spec:
                     maxLength: 32
                     nullable: true
                     type: string
+                  replaceDependency:
+                    description: Workload of a dependency whose pods the test deletes once, such as statefulset/redis. Their data may be lost.
+                    nullable: true
+                    properties:
+                      apiVersion:
+                        description: API version of the workload, which can only be `apps/v1`.
+                        nullable: true
+                        pattern: ^apps/v1$
+                        type: string
+                      kind:
+                        description: Kind of the workload.
+                        enum:
+                        - Deployment
+                        - StatefulSet
+                        - DaemonSet
+                        type: string
+                      name:
+                        description: Name of the workload.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - kind
+                    - name
+                    type: object
                   strict:
                     description: Whether the test refuses to start if permissions or policies rule out a smaller part of it, such as the search for leaks.
                     type: boolean
@@ -10495,6 +10533,17 @@ spec:
                     - key
                     - name
                     type: object
+                  until:
+                    description: Text that the read of a write must contain in the end, such as "status":"done". It makes each write a job that must finish.
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  via:
+                    description: Service of another workload that gets the load, such as service/api for the API that enqueues the jobs of a queue worker.
+                    maxLength: 80
+                    nullable: true
+                    type: string
                   workerLabels:
                     description: Labels for the pods that send the load, such as those that a policy requires.
                     items:

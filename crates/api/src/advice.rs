@@ -61,8 +61,11 @@ pub enum TestOption {
     Port,
     Rate,
     RecoveryTimeout,
+    ReplaceDependency,
     Strict,
     TokenFrom,
+    Until,
+    Via,
     WorkerLabel,
     Write,
 }

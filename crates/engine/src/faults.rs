@@ -222,7 +222,12 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
             Some(1..) => continue,
             Some(0) => true,
             // A spec has an outage for more dependencies than most services have, and a test evicts pods only if its restart fails.
-            None if step.experiment_kind() == Some(ExperimentKind::Outage) => continue,
+            None if step.experiment_kind().is_some_and(ExperimentKind::is_conditional) => continue,
+            None if step.background
+                && phase.steps.iter().any(|it| it.experiment_kind() == Some(ExperimentKind::Crash)) =>
+            {
+                continue;
+            }
             None if step.experiment_kind() == Some(ExperimentKind::Restart) && status.test_plan.is_some() => continue,
             None => is_unconditional(plan, phase, step),
         };

@@ -10,6 +10,8 @@
 //! This crate may use `soak-plan`, `soak-expr`, `soak-findings`, `soak-analysis` and `soak-api`.
 
 mod busy_node;
+mod calls;
+mod crashes;
 mod evidence;
 mod faults;
 pub mod injection;

@@ -1,6 +1,6 @@
 //! Fix for each kind of finding, and the way to allow it. `docs/reference/findings.md` has the long form.
 
-use crate::{reader::Allow, words};
+use crate::{reader::Allow, recovery_advice, words};
 use soak_analysis::load::cause;
 use soak_api::{
     MetricName, Reason, RequestFigure, advice,
@@ -78,6 +78,10 @@ pub(crate) fn for_more_outages() -> Advice {
     advice!["use ", TestOption::Duration.set("1h"), " or more, in which eight dependencies fail alone"]
 }
 
+pub(crate) fn for_direct_calls() -> Advice {
+    advice!["if the test may delete its pods, name its workload with ", TestOption::ReplaceDependency]
+}
+
 pub(crate) fn for_rejected_requests() -> Advice {
     advice![
         "give these requests credentials and IDs that the application accepts, as with ",
@@ -132,7 +136,12 @@ pub(crate) fn for_reason(reason: &Reason) -> String {
 }
 
 /// Returns the advice for an incident. If its fault is an outage, `requests` says what has happened to them.
-pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests: Option<RequestEffect>) -> Remedy {
+pub(crate) fn for_incident(
+    incident: &Incident,
+    fault: Option<&Fault>,
+    requests: Option<RequestEffect>,
+    runtime: Option<Runtime>,
+) -> Remedy {
     let own = match incident.source.clone() {
         Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(Allow::Line { monitor }),
         Cause::Alert { monitor, alert } => Some(Allow::Alert { monitor, alert }),
@@ -144,8 +153,10 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests:
         IncidentKind::NoRecovery if incident.diagnosis == Some(Diagnosis::Overload) => {
             (OVERLOAD.into(), of_fault(Allow::Fault))
         }
-        IncidentKind::NoRecovery => (for_recovery(fault), of_fault(Allow::SlowRecovery)),
-        IncidentKind::Restart(cause) => (for_restart(cause, fault, requests), of_fault(Allow::Fault)),
+        IncidentKind::NoRecovery => {
+            (recovery_advice::find(fault, incident.state.as_ref(), runtime), of_fault(Allow::SlowRecovery))
+        }
+        IncidentKind::Restart(cause) => (for_restart(cause, fault, requests, runtime), of_fault(Allow::Fault)),
         IncidentKind::LogMatch => (LOG_MATCH.into(), own),
         IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own),
         IncidentKind::Step => (for_reason(&incident.reason), own),
@@ -155,50 +166,21 @@ pub(crate) fn for_incident(incident: &Incident, fault: Option<&Fault>, requests:
 
 const LOG_MATCH: &str = "fix the error that the line reports; kubectl soak logs --failed shows the lines around it";
 
-pub(crate) fn for_dead_connections(fault: &Fault) -> String {
-    let peers = words::peers(fault);
-    let settings = if peers.contains(":5432") {
-        ", as with tcp_user_timeout of libpq, socketTimeout of JDBC, or query_timeout of node-postgres"
-    } else {
-        ""
-    };
-    format!(
-        "let the drivers for {peers} close a connection that doesn't respond: set a socket or query timeout, or TCP_USER_TIMEOUT{settings}"
-    )
-}
-
-fn for_recovery(fault: Option<&Fault>) -> String {
-    let peers = fault.map_or_default(words::peers);
-    match fault.and_then(|fault| fault.behavior) {
-        Some(ExperimentKind::DeadConnections) => fault.map_or_default(for_dead_connections),
-        Some(ExperimentKind::Stall) => {
-            format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
-        }
-        Some(ExperimentKind::Reset | ExperimentKind::Outage) => {
-            format!("let the drivers for {peers} drop broken connections, and connect again")
-        }
-        Some(ExperimentKind::Burst) => {
-            "limit the queue of requests, and release each slot of a pool on errors too".into()
-        }
-        Some(ExperimentKind::Abort | ExperimentKind::ConnectAndClose) => {
-            "when a client leaves, release the connection, lock or worker of its request".into()
-        }
-        Some(ExperimentKind::UnknownPaths) => "keep no state for each unknown path, and ban no client for them".into(),
-        Some(ExperimentKind::Restart | ExperimentKind::Kill | ExperimentKind::Lifecycle) => "read the logs of the new pods with kubectl soak logs --failed, and let them get ready only when they can serve".into(),
-Some(ExperimentKind::BadNetwork) | None => "give calls a deadline and connect again after errors; the report shows where the pods waited".into(),
-    }
-}
-
-fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<RequestEffect>) -> String {
+fn for_restart(
+    cause: RestartCause,
+    fault: Option<&Fault>,
+    requests: Option<RequestEffect>,
+    runtime: Option<Runtime>,
+) -> String {
     let peers = fault.and_then(|fault| fault.peers.as_ref().map(|_| words::peers(fault)));
     let has = |behavior| fault.filter(|fault| fault.behavior == Some(behavior));
     match (cause, peers) {
         // The kill has freed the pod, and a more tolerant probe would make the outage longer.
         (RestartCause::LivenessProbe, _) if let Some(fault) = has(ExperimentKind::DeadConnections) => {
-            for_dead_connections(fault)
+            recovery_advice::add_timeout(&words::peers(fault), runtime)
         }
         (RestartCause::LivenessProbe, Some(peers)) if requests == Some(RequestEffect::Hang) => format!(
-            "let calls to {peers} fail within a few seconds, also while they wait for a pool, so that they can't occupy all workers; or use a tcpSocket probe"
+            "use a tcpSocket probe, or serve the probe from a separate thread, because calls that wait for {peers} occupy all workers; also give these calls a short timeout"
         ),
         (RestartCause::LivenessProbe, Some(peers)) if has(ExperimentKind::Outage).is_some() => {
             format!("don't let the liveness probe depend on {peers}; probe a path that needs no dependency")
@@ -351,12 +333,21 @@ pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Remedy {
             "keep nothing for each path, such as a label of a metric; a cache needs a limit".into()
         }
         Some(
-            ExperimentKind::Stall | ExperimentKind::Reset | ExperimentKind::DeadConnections | ExperimentKind::Outage,
+            ExperimentKind::Stall
+            | ExperimentKind::Reset
+            | ExperimentKind::DeadConnections
+            | ExperimentKind::Outage
+            | ExperimentKind::Hang,
         ) => {
             format!("when a call to {} fails, release its {held}; a newer driver may do that", words::peers(fault))
         }
         Some(
-            ExperimentKind::BadNetwork | ExperimentKind::Restart | ExperimentKind::Kill | ExperimentKind::Lifecycle,
+            ExperimentKind::BadNetwork
+            | ExperimentKind::Restart
+            | ExperimentKind::Kill
+            | ExperimentKind::Crash
+            | ExperimentKind::ReplaceDependency
+            | ExperimentKind::Lifecycle,
         )
         | None => format!("release the {held} on the path that handles this fault"),
     };

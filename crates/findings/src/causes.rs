@@ -14,12 +14,13 @@ const REACH: TimeDelta = TimeDelta::minutes(1);
 /// Returns the findings without their consequences, and each ID once. The order stays.
 pub(crate) fn fold(run: &Run<'_>, mut all: Vec<Found>) -> Vec<Finding> {
     let causes: Vec<Option<usize>> = all.iter().map(|effect| find_cause(effect, &all)).collect();
-    let has_lost_pods = all.iter().any(|it| matches!(it.role, Role::Restart(..) | Role::Outage(_)));
+    let has_lost_pods = all.iter().any(|it| matches!(it.role, Role::Restart(..) | Role::Outage(..)));
     for index in 0..all.len() {
         // A cause can be a consequence itself, such as a restart after a leak.
         let root = std::iter::successors(causes[index], |cause| causes[*cause]).take(all.len()).last();
         if let Some(root) = root {
-            let effect = format!("as a result, {}", all[index].finding.message);
+            let link = if matches!(all[index].role, Role::Outage(..)) { "in the same way" } else { "as a result" };
+            let effect = format!("{link}, {}", all[index].finding.message);
             all[root].finding.details.push(effect);
         }
         if all[index].role == Role::OpenLeak && has_lost_pods {
@@ -48,6 +49,13 @@ fn find_cause(effect: &Found, all: &[Found]) -> Option<usize> {
         {
             Some(release)
         }
+        (FindingKind::NoRecovery, Role::Outage(_, Some(state))) => {
+            let is_same = |it: &Found| {
+                it.finding.kind == FindingKind::NoRecovery
+                    && matches!(&it.role, Role::Outage(_, Some(own)) if (own.kind, &own.dependency) == (state.kind, &state.dependency))
+            };
+            all.iter().position(is_same).filter(|first| !std::ptr::eq(&raw const all[*first], effect))
+        }
         (_, Role::After(restart)) => {
             all.iter().position(|it| matches!(it.role, Role::Restart(own, _) if own == *restart))
         }
@@ -69,7 +77,7 @@ fn find_cause(effect: &Found, all: &[Found]) -> Option<usize> {
 
 /// Returns whether the pods were away or hung at a time.
 fn disturbs(cause: &Found, time: &TimeRange) -> bool {
-    let (Role::Restart(_, periods) | Role::Outage(periods)) = &cause.role else { return false };
+    let (Role::Restart(_, periods) | Role::Outage(periods, _)) = &cause.role else { return false };
     periods.iter().any(|period| period.from - time.until <= REACH && time.from - period.until <= REACH)
 }
 

@@ -54,8 +54,9 @@ pub(crate) fn find_for_check(run: &Run<'_>, evidence: &Evidence) -> Vec<String> 
     let late = load.filter(|load| load.late > load.total.figures.requests / REQUESTS_PER_LATE_ONE);
     let late = late.map(|load| format!("the workers lacked CPU, and started {} late", counted(load.late, "request")));
     // A starved container is slow in its collections too, so starvation explains more.
+    let full = (evidence.is_node_full && starved.is_none()).then(|| "the node had no idle CPU at that time".to_owned());
     let found = starved.or_else(|| collection(run.sections, &evidence.periods, min_pause, run.author())).or(late);
-    Vec::from_iter(found)
+    full.into_iter().chain(found).collect()
 }
 
 /// Returns the clause about the longest starvation, if starvations cover at least half of most periods.

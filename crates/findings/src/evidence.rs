@@ -59,7 +59,7 @@ pub(crate) fn turn_errors_into_gaps(run: &Run<'_>, all: &mut [Found]) {
 /// Returns the names of the parts that the workload itself rules out.
 pub(crate) fn inapplicable<'a>(plan: &'a TestPlan, incidents: &Incidents) -> Vec<&'a str> {
     let mut names: Vec<&str> = plan.left_out.iter().filter(|it| it.does_not_apply).map(|it| it.part.as_str()).collect();
-    let mut of_network = network_results(incidents).peekable();
+    let mut of_network = network_results(plan, incidents).peekable();
     if of_network.peek().is_some() && of_network.all(has_no_peers) {
         names.push(NETWORK);
     }
@@ -75,8 +75,12 @@ pub(crate) fn describe(uncertainty: &Uncertainty) -> String {
     }
 }
 
-fn network_results(incidents: &Incidents) -> impl Iterator<Item = &FaultResult> + Clone {
-    incidents.faults.iter().filter(|it| it.fault.behavior.is_some_and(ExperimentKind::is_of_network))
+/// Returns the results of the faults of the network, except the outage around a crash.
+fn network_results<'a>(plan: &'a TestPlan, incidents: &'a Incidents) -> impl Iterator<Item = &'a FaultResult> + Clone {
+    incidents.faults.iter().filter(|FaultResult { fault, .. }| {
+        fault.behavior.is_some_and(ExperimentKind::is_of_network)
+            && plan.part_of_step(&fault.phase, &fault.step) != PartKind::Experiment(ExperimentKind::Crash)
+    })
 }
 
 /// Returns one gap for each kind of uncertainty, with the names of its parts.
@@ -107,7 +111,7 @@ fn uncertainties(run: &Run<'_>, plan: &TestPlan) -> Vec<Finding> {
 
 /// Returns the gap for a service whose dependencies the path of its probe doesn't use. No network fault has then tested anything.
 fn unused_dependencies(run: &Run<'_>, plan: &TestPlan) -> Option<Finding> {
-    let results = network_results(&run.incidents);
+    let results = network_results(plan, &run.incidents);
     let peers = results.clone().find_map(|it| it.fault.peers.as_ref())?;
     let has_effect = |it: &FaultResult| it.shortfalls < it.times || it.uncertainty.is_some();
     (plan.has_default_path && !results.clone().any(has_effect)).then(|| {

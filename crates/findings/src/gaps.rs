@@ -26,7 +26,12 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
         found.extend(checks.iter().flat_map(|check| leak_gaps(run, check)));
     }
     found.extend(shortfalls(run));
-    found.extend(dependencies::gaps(run).into_iter().map(|gap| Found::new(gap, Rank::Check)));
+    found.extend(
+        dependencies::gaps(run)
+            .into_iter()
+            .chain(dependencies::direct_calls(run))
+            .map(|gap| Found::new(gap, Rank::Check)),
+    );
     found.extend(rejected_requests(run));
     found.extend(unchecked_responses(run));
     if run.is_judged() {

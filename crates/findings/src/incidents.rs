@@ -59,7 +59,10 @@ pub fn add_faults(incidents: &mut Incidents, record: &CycleRecord) {
         for new in step.experiment().dependencies.iter().cloned() {
             let has_room = incidents.dependencies.len() < MAX_DEPENDENCIES;
             match incidents.dependencies.iter_mut().find(|known| known.name == new.name) {
-                Some(known) => known.connections = known.connections.max(new.connections),
+                Some(known) => {
+                    known.connections = known.connections.max(new.connections);
+                    known.is_direct |= new.is_direct;
+                }
                 None if has_room => incidents.dependencies.push(shorten(new)),
                 None => {}
             }
@@ -97,11 +100,12 @@ fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseReco
     let cut = |text: &Option<String>| text.as_deref().map(|text| text::cut(text, text::MESSAGE));
     (result.times, result.uncertainty) = (result.times.saturating_add(1), None);
     result.fault.peers = result.fault.peers.take().or_else(|| cut(&effect.peers));
-    if effect.outage.is_some() && result.outage.is_none() {
+    if (effect.outage.is_some() || effect.hang.is_some()) && result.dependency.is_none() {
         // A dependency that the pods call rarely can have no traffic before its outage.
         let named = result.fault.peers.clone().map(|name| Dependency { name, ..Dependency::default() });
         result.dependency = dependencies.first().cloned().or(named).map(shorten);
-        result.outage.clone_from(&effect.outage);
+        result.outage = result.outage.take().or_else(|| effect.outage.clone());
+        result.hang = result.hang.or(effect.hang);
     }
     result.hung_connections = result.hung_connections.max(effect.hung_connections);
     result.mix_ups = MixUps::sum(result.mix_ups.iter().chain(&effect.mix_ups));
@@ -148,7 +152,8 @@ impl<'a> Section<'a> {
             } else {
                 monitor.restarts.clone()
             };
-            for Restart { pod, at, killed_at, cause, exit_code, is_node_busy, seen_at: _ } in restarts {
+            for restart in restarts.into_iter().filter(|restart| !restart.is_injected) {
+                let Restart { pod, at, killed_at, cause, exit_code, is_node_busy, .. } = restart;
                 let is_about = |alert: &&AlertRecord| {
                     let is_near = alert.since - at <= RESTART_ALERT && alert.resolved_at.is_none_or(|end| at <= end);
                     alert.monitor == monitor.name && alert.subject == pod && is_near
@@ -224,6 +229,7 @@ impl<'a> Section<'a> {
                 ),
                 is_node_busy: step.experiment().recovery.is_node_busy,
                 diagnosis: diagnosis.filter(|it| *it != Diagnosis::Open),
+                state: step.experiment().recovery.state.clone(),
                 fault: if has_symptom { Some(path((phase, step))) } else { failure.and_then(|it| self.injection(it)) },
                 ..Incident::default()
             };

@@ -1,7 +1,7 @@
 //! Explains a verdict as one list of findings and gaps. The status, the terminal, reports, notifications and histories all show it.
 //!
 //! [`add_section`] adds the failures of each section to the incidents of a run. [`find`] derives the list from them and from the checks:
-//! `sections`, `checks` and `gaps` write the entries, `advice` has their fixes, and `causes` folds consequences into their causes.
+//! `sections`, `checks` and `gaps` write the entries, `advice` and `recovery_advice` have their fixes, and `causes` folds consequences into their causes.
 //! `rules` has the errors and warnings that fail no check, and [`dependencies`] the table of the outages.
 //! `evidence` has the gaps for the parts of a test that prove nothing, and `reader` the ways to allow a finding.
 //! [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
@@ -19,6 +19,7 @@ mod incidents;
 mod older;
 pub mod parts;
 mod reader;
+mod recovery_advice;
 mod rules;
 mod sections;
 pub mod verdict;
@@ -35,7 +36,7 @@ use soak_api::{
     MetricName, Reason,
     advice::{Advice, Author},
     checkpoint::{Cause, Resource, RunPhase, TimeRange},
-    findings::{Fault, Finding, FindingKind, Incidents, RestartCause},
+    findings::{Fault, Finding, FindingKind, Incidents, PodState, RestartCause},
     records::{Blame, BlameReader, CycleHistory, CycleRecord, LoadRecord, MonitorRecord, SummaryRecord},
     status::test_plan::{PartKind, TestPlan},
     stored::experiments::kind_of_name,
@@ -209,8 +210,8 @@ enum Role {
     None,
     /// Containers have ended, and were away at these times.
     Restart(RestartCause, Vec<TimeRange>),
-    /// A load didn't recover at these times.
-    Outage(Vec<TimeRange>),
+    /// A load didn't recover at these times, with the pods in this state.
+    Outage(Vec<TimeRange>, Option<PodState>),
     /// The failure has followed such a restart.
     After(RestartCause),
     /// Requests were slow or have failed at these times.

@@ -117,6 +117,7 @@ pub(crate) fn restarts(earlier: &Incidents, record: &CycleRecord, monitor: &str)
                 cause,
                 exit_code,
                 is_node_busy: false,
+                is_injected: false,
             });
         }
     }

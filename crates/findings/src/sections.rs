@@ -3,7 +3,7 @@
 use chrono::TimeDelta;
 
 use crate::{
-    Found, Rank, Role, Run, advice, circumstances, gaps, rules,
+    Found, Rank, Role, Run, advice, circumstances, gaps, recovery_advice, rules,
     words::{self, count, counted, quote},
 };
 use soak_api::{
@@ -35,11 +35,18 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
         IncidentKind::NoRecovery => {
             // The rank of a dependency can differ in the next run.
             let name = |fault: &Fault| match (fault.behavior, &fault.peers) {
-                (Some(ExperimentKind::Outage), Some(peers)) => format!("outage/{peers}"),
+                (Some(kind @ (ExperimentKind::Outage | ExperimentKind::Hang)), Some(peers)) => {
+                    format!("{}/{peers}", kind.name())
+                }
                 _ => fault.step.clone(),
             };
             let subject = fault.as_ref().map_or(source, name);
-            (FindingKind::NoRecovery, subject, describe_no_recovery(run, incident), Role::Outage(periods))
+            (
+                FindingKind::NoRecovery,
+                subject,
+                describe_no_recovery(run, incident),
+                Role::Outage(periods, incident.state.clone()),
+            )
         }
         IncidentKind::LogMatch => (FindingKind::LogMatch, source, describe_alert(run, incident), Role::None),
         IncidentKind::Alert => (FindingKind::AlertFired, source, describe_alert(run, incident), Role::None),
@@ -47,11 +54,12 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
     };
     let result = run.incidents.faults.iter().find(|result| Some(&result.fault) == fault.as_ref());
     let requests = result.and_then(|result| result.outage.as_ref()).map(|outage| outage.requests);
-    let mut advice = advice::for_incident(incident, fault.as_ref(), requests);
+    let mut advice = advice::for_incident(incident, fault.as_ref(), requests, run.incidents.runtime);
     if kind == FindingKind::StepFailed && run.is_test() {
         advice::READ_EVENTS.clone_into(&mut advice.fix);
     }
-    let mut details = circumstances::find_for_incident(run, incident);
+    let mut details = Vec::from_iter(incident.state.as_ref().and_then(recovery_advice::describe));
+    details.extend(circumstances::find_for_incident(run, incident));
     if let Some(cause) = rules::explain(run, incident) {
         details.insert(0, cause.detail);
         advice.fix = cause.fix;

@@ -79,10 +79,13 @@ pub(crate) fn describe_line(line: &MatchedLine, monitor: Option<&MonitorRecord>)
 pub fn title(fault: &Fault) -> String {
     let peers = peers(fault);
     match fault.behavior {
-        Some(ExperimentKind::Stall) => format!("a stall of {peers}"),
+        Some(ExperimentKind::Stall | ExperimentKind::Hang) => format!("a stall of {peers}"),
         Some(ExperimentKind::Reset) => format!("a reset of the connections to {peers}"),
         Some(ExperimentKind::DeadConnections) => format!("dead connections to {peers}"),
         Some(ExperimentKind::Outage) => format!("an outage of {peers}"),
+        Some(ExperimentKind::Crash) if fault.peers.is_some() => format!("a start during an outage of {peers}"),
+        Some(ExperimentKind::Crash) => "a crash".into(),
+        Some(ExperimentKind::ReplaceDependency) => format!("the replacement of {peers}"),
         Some(ExperimentKind::Abort) => "clients that abort".into(),
         Some(ExperimentKind::ConnectAndClose) => "clients that connect and close".into(),
         Some(ExperimentKind::Burst) => "a burst of requests".into(),

@@ -26,6 +26,8 @@ use soak_plan::schedule::CronSchedule;
 const RATE_PER_REPLICA: u32 = 50;
 /// The same for connections without requests. Real clients of databases and queues keep their connections.
 const CONNECTIONS_PER_REPLICA: u32 = 5;
+/// Default rate for the Service of another workload, which the test doesn't examine.
+const INDIRECT_RATE: u32 = 10;
 /// Number of requests per second that one worker sends over connections that it keeps.
 const RATE_PER_WORKER: u32 = 2_000;
 /// Number of replicas beyond which the default rate doesn't grow.
@@ -76,7 +78,12 @@ impl<'a> Design<'a> {
         let traffic = choose_traffic(workload, options, setting, &name)?;
         let loaded = u32::try_from(workload.replicas().min(MAX_LOADED_REPLICAS)).unwrap_or(1);
         let is_tcp = traffic.as_ref().is_ok_and(Traffic::is_tcp);
-        let rate = options.rate.unwrap_or(loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA });
+        let own_rate = loaded * if is_tcp { CONNECTIONS_PER_REPLICA } else { RATE_PER_REPLICA };
+        let rate = options.rate.unwrap_or(if traffic.as_ref().is_ok_and(|it| it.is_indirect) {
+            INDIRECT_RATE
+        } else {
+            own_rate
+        });
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
         let release = release.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
         let selection = Selection::new(&options.faults, release.is_some());
@@ -93,6 +100,7 @@ impl<'a> Design<'a> {
                 times.append_outages(seconds);
             }
         }
+        times.add_late_faults(&faults);
         let mut design = Self { workload, options, setting, name, rate, traffic, release, selection, faults, times };
         design.check_outages()?;
         if setting.author.has_test() {
@@ -141,8 +149,10 @@ impl<'a> Design<'a> {
             });
         }
         let omitted = &self.faults.omitted;
-        if let Some(Omission { reason, fix, .. }) =
-            omitted.iter().find(|it| it.part == faults::NETWORK_FAULTS && it.cause == Cause::Denial).cloned()
+        if let Some(Omission { reason, fix, .. }) = omitted
+            .iter()
+            .find(|it| it.part == faults::NETWORK_FAULTS && it.cause == Cause::Denial && self.has_load())
+            .cloned()
         {
             return Err(Refusal::RuledOut {
                 part: faults::NETWORK_FAULTS,
@@ -162,8 +172,13 @@ impl<'a> Design<'a> {
 
     fn check_start(&self) -> Result<(), Refusal> {
         policies::check_worker_labels(self.workload, self.options)?;
+        if self.options.until.is_some() && self.writes().is_none() {
+            let problem = advice!["requires a write that the test can read back, as with ", TestOption::Write];
+            return Err(Refusal::invalid(TestOption::Until, problem));
+        }
+        self.check_dependency()?;
         if let Some(image) = self.unagreed_image()
-            && (self.faults.replaces_pods() || self.release.is_some())
+            && (self.faults.replaces_pods() || self.faults.crash.is_some() || self.release.is_some())
         {
             let problem = format!(
                 "new pods pull {image} again, so the test would deploy whatever that tag names now, for good; give the image a version or a digest, or agree with "
@@ -189,6 +204,42 @@ impl<'a> Design<'a> {
             )),
             None => Ok(()),
         }
+    }
+
+    fn check_dependency(&self) -> Result<(), Refusal> {
+        let Some(dependency) = &self.workload.dependency else { return Ok(()) };
+        let problem = if dependency.owner() == self.workload.owner() {
+            "must name another workload than the one under test".into()
+        } else if dependency.replicas() == 0 {
+            format!("{} {} has no pods", dependency.kind, dependency.name).into()
+        } else if let Some(image) = dependency.moving_image()
+            && !self.options.allow_moving_tags
+        {
+            advice![
+                format!("its new pods pull {image} again, which can be another version by now; agree with "),
+                TestOption::AllowMovingTags
+            ]
+        } else if !self.has_load() && !self.inspects() {
+            "neither a load nor an inspector could show a recovery".into()
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::invalid(TestOption::ReplaceDependency, problem))
+    }
+
+    /// Returns whether the load goes to the Service of another workload.
+    pub(crate) fn is_indirect(&self) -> bool {
+        self.traffic.as_ref().is_ok_and(|traffic| traffic.is_indirect)
+    }
+
+    /// Returns whether the load has jobs that must finish.
+    pub(crate) const fn has_jobs(&self) -> bool {
+        self.options.until.is_some()
+    }
+
+    /// Returns whether no response comes from the pods themselves.
+    pub(crate) fn is_queue_worker(&self) -> bool {
+        !self.has_load() || self.is_indirect()
     }
 
     pub(crate) fn schedule(&self) -> Option<&str> {
@@ -225,7 +276,7 @@ impl<'a> Design<'a> {
 
     /// Returns whether pods that don't recover from a fault are replaced.
     pub(crate) fn repairs(&self) -> bool {
-        !self.faults.repeated.is_empty() && self.unagreed_image().is_none()
+        (!self.faults.repeated.is_empty() || self.faults.late().next().is_some()) && self.unagreed_image().is_none()
     }
 
     /// Returns an image of which new pods could get another build, unless the user has agreed to that.
@@ -259,6 +310,17 @@ impl<'a> Design<'a> {
         }
         let mut add =
             |part: String, reason: Advice, fix: Advice| parts.push(Omission::new(part, Cause::Limit, reason, fix));
+        if self.is_queue_worker() && !self.has_jobs() && !matches!(self.traffic, Err(NoLoad::Unwanted)) {
+            let fix = advice![
+                "if the pods take jobs from a queue, enqueue some through its API with ",
+                TestOption::Via,
+                ", ",
+                TestOption::Write,
+                " and ",
+                TestOption::Until
+            ];
+            add("jobs".into(), "the test has none that must finish".into(), fix);
+        }
         if let Ok(Traffic { neighbor: Some(pod), address, .. }) = &self.traffic {
             add(
                 "whether the responses come from this workload".into(),
@@ -374,7 +436,8 @@ fn choose_traffic(
     name: &str,
 ) -> Result<Result<Traffic, NoLoad>, Refusal> {
     let needs_choice = workload.script.is_none() && (setting.author.has_test() || options.new_image.is_some());
-    Ok(match ports::choose(workload, options.port.as_deref(), options.has_paths(workload)) {
+    Ok(match ports::choose(workload, options, options.has_paths(workload)) {
+        Err(problem) if options.via.is_some() => return Err(Refusal::invalid(TestOption::Via, problem.describe())),
         Err(problem) if options.port.is_some() => return Err(Refusal::invalid(TestOption::Port, problem.describe())),
         _ if options.rate == Some(0) => Err(NoLoad::Unwanted),
         Err(problem) if !options.paths.is_empty() => {
@@ -412,6 +475,10 @@ fn choose_faults(
             "let the budget allow one pod, or name the fault, as in ",
             TestOption::Faults.list(&["all", "kill"])
         ];
+        faults.omitted.retain(|it| it.part != faults::CRASH || selection.names(ExperimentKind::Crash));
+        if faults.crash.take_if(|crash| !selection.names(crash.kind)).is_some() {
+            faults.omitted.push(Omission::new(faults::CRASH, Cause::Workload, &*obstacle, fix.clone()));
+        }
         faults.omitted.push(Omission::new("the kill", Cause::Workload, obstacle, fix));
     }
     Ok(faults)

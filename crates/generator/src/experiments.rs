@@ -25,12 +25,14 @@ pub(crate) enum Fault {
     OfPods,
 }
 
-/// Requirement of an experiment. All but the first also need a load, which shows the recovery.
+/// Requirement of an experiment. All but the first also need a load or an inspector, which shows the recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Need {
     Nothing,
     /// A way to change the network of the pods.
     Network,
+    /// Helpers on nodes.
+    Helper,
     Port,
     Http,
     /// A request that can be repeated without an effect.
@@ -38,7 +40,7 @@ pub(crate) enum Need {
 }
 
 /// All experiments, in the order of their steps in their phases. The burst is the first fault of clients, so that the others find the pools full.
-pub(crate) static EXPERIMENTS: [Experiment; 11] = [
+pub(crate) static EXPERIMENTS: [Experiment; 12] = [
     Experiment {
         kind: ExperimentKind::Stall,
         description: "The servers that the pods call don't respond, as when a database is overloaded.",
@@ -96,6 +98,13 @@ pub(crate) static EXPERIMENTS: [Experiment; 11] = [
         fault: Fault::Clients(ClientBehavior::UnknownPaths),
     },
     Experiment {
+        kind: ExperimentKind::Crash,
+        description: "Kills the container of one pod, as the kernel does when the memory is full. The container restarts in its pod.",
+        seconds: 65,
+        needs: Need::Helper,
+        fault: Fault::OfPods,
+    },
+    Experiment {
         kind: ExperimentKind::Restart,
         description: "Replaces all pods, as a release does.",
         seconds: 0,
@@ -117,6 +126,15 @@ pub(crate) static EXPERIMENTS: [Experiment; 11] = [
         fault: Fault::OfPods,
     },
 ];
+
+/// Experiment that only its own option selects, because the test doesn't own these pods.
+pub(crate) static REPLACE_DEPENDENCY: Experiment = Experiment {
+    kind: ExperimentKind::ReplaceDependency,
+    description: "Deletes the pods of a dependency. The new ones have other addresses, and may have lost their data.",
+    seconds: 30,
+    needs: Need::Nothing,
+    fault: Fault::OfPods,
+};
 
 impl Experiment {
     /// Returns the name in `--faults`, and of its step.

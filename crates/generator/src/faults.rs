@@ -2,7 +2,7 @@
 
 use crate::{
     NetworkMode, Workload,
-    experiments::{Experiment, Need, names},
+    experiments::{Experiment, Need, REPLACE_DEPENDENCY, names},
     traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
@@ -13,6 +13,8 @@ use soak_api::{
 };
 
 pub(crate) const NETWORK_FAULTS: &str = "the network faults";
+pub(crate) const CRASH: &str = "the crash";
+const CLIENT_FAULTS: &str = "the faults of clients";
 pub(crate) const ENABLE_HELPERS: &str = "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts, and to admit its privileged helpers";
 
 /// Number of the short stalls of a soak with writes.
@@ -78,9 +80,25 @@ fn find_obstacle(experiment: &Experiment, workload: &Workload, traffic: Result<&
             let reason = "a change of the template doesn't replace all pods";
             Omission::new("the restart", Cause::Workload, reason, "test a copy with a rolling update")
         }),
-        (_, Err(_)) if !has_script => {
-            let part = if experiment.kind.is_of_network() { NETWORK_FAULTS } else { "the faults of clients" };
-            Some(Omission::new(part, Cause::Workload, "no load could show a recovery", add_load()))
+        (Need::Helper, _) if let Some(reason) = &workload.helper_obstacle => {
+            Some(Omission::new(CRASH, Cause::Denial, &**reason, ENABLE_HELPERS))
+        }
+        (Need::Network | Need::Helper, Err(_)) if !has_script && workload.inspection_obstacle.is_some() => {
+            let part = if experiment.needs == Need::Network { NETWORK_FAULTS } else { CRASH };
+            Some(Omission::new(
+                part,
+                Cause::Denial,
+                "neither a load nor an inspector could show a recovery",
+                add_load(),
+            ))
+        }
+        (Need::Helper, _) => None,
+        (Need::Port | Need::Http | Need::SafeRequest, Err(_)) if !has_script => {
+            Some(Omission::new(CLIENT_FAULTS, Cause::Workload, "the pods get no requests", add_load()))
+        }
+        (Need::Port | Need::Http | Need::SafeRequest, Ok(traffic)) if traffic.is_indirect => {
+            let fix = advice!["test the pods without ", TestOption::Via];
+            Some(Omission::new(CLIENT_FAULTS, Cause::Workload, "the load goes to another Service", fix))
         }
         (Need::Network, _) => match &workload.network_mode {
             NetworkMode::Impossible(reason) if workload.uses_host_network() => {
@@ -113,6 +131,8 @@ pub(crate) struct Faults {
     pub(crate) repeated: Vec<&'static Experiment>,
     /// Outage of each dependency, which only the first cycle has.
     pub(crate) outage: Option<&'static Experiment>,
+    pub(crate) replace_dependency: Option<&'static Experiment>,
+    pub(crate) crash: Option<&'static Experiment>,
     pub(crate) restart: Option<&'static Experiment>,
     pub(crate) kill: Option<&'static Experiment>,
     pub(crate) lifecycle: Option<&'static Experiment>,
@@ -129,7 +149,8 @@ impl Faults {
         workload: &Workload,
         traffic: Result<&Traffic, &NoLoad>,
     ) -> Self {
-        let mut faults = Self::default();
+        let mut faults =
+            Self { replace_dependency: workload.dependency.as_ref().map(|_| &REPLACE_DEPENDENCY), ..Self::default() };
         let mut obstacles: Vec<(Omission, Vec<&Experiment>)> = Vec::new();
         for &experiment in selection {
             let Some(obstacle) = find_obstacle(experiment, workload, traffic) else {
@@ -175,12 +196,15 @@ impl Faults {
         use ExperimentKind as Kind;
         match experiment.kind {
             Kind::Outage => self.outage = Some(experiment),
+            Kind::Crash => self.crash = Some(experiment),
+            Kind::ReplaceDependency => self.replace_dependency = Some(experiment),
             Kind::Restart => self.restart = Some(experiment),
             Kind::Kill => self.kill = Some(experiment),
             Kind::Lifecycle => self.lifecycle = Some(experiment),
             Kind::Stall
             | Kind::Reset
             | Kind::DeadConnections
+            | Kind::Hang
             | Kind::BadNetwork
             | Kind::Burst
             | Kind::Abort
@@ -198,6 +222,11 @@ impl Faults {
     pub(crate) fn refill(&self) -> Option<&'static Experiment> {
         let burst = self.repeated.iter().copied().find(|it| it.kind == ExperimentKind::Burst);
         self.lifecycle.and(self.restart).and(burst)
+    }
+
+    /// Returns the faults that occur once, after the leaks and residues are decided.
+    pub(crate) fn late(&self) -> impl Iterator<Item = &'static Experiment> + use<> {
+        self.replace_dependency.into_iter().chain(self.crash)
     }
 
     pub(crate) const fn replaces_pods(&self) -> bool {
@@ -218,6 +247,7 @@ impl Faults {
             .into_iter()
             .chain(self.network())
             .chain(self.outage)
+            .chain(self.late())
             .chain(self.restart)
             .chain(self.kill)
             .collect()

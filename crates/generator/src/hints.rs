@@ -8,7 +8,7 @@ use crate::{
     options::OptionsExt,
     release::Release,
     slips::give_values,
-    timetable::{IDLE_OUTAGE_SECONDS, Outages, Timetable},
+    timetable::{IDLE_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS, Outages, Timetable},
     traffic::{NoLoad, Request, Traffic},
     weaknesses, writes,
     yaml::on_one_line,
@@ -69,6 +69,8 @@ struct Consent<'a> {
     outages: [u64; 2],
     /// Whether the test creates a Service, inspects the pods, may send signals, keeps connections idle, and replaces broken pods.
     changes: [bool; 5],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaced_dependency: Option<String>,
 }
 
 impl Design<'_> {
@@ -94,6 +96,7 @@ impl Design<'_> {
                 self.keeps_connections_idle(),
                 self.repairs(),
             ],
+            replaced_dependency: self.options.replace_dependency.as_ref().map(ToString::to_string),
         };
         digest(&serde_json::json!(consent).to_string())
     }
@@ -338,8 +341,19 @@ impl Design<'_> {
             if faults.outage.is_some() {
                 let Outages { count, seconds } = self.times.outages;
                 actions
-                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s, or {IDLE_OUTAGE_SECONDS} s if it is idle"));
+                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s, {IDLE_OUTAGE_SECONDS} s if it is idle, and up to {MAX_OUTAGE_SECONDS} s while the memory grows"));
             }
+        }
+        if let Some(dependency) = &workload.dependency {
+            let pods = words::counted(dependency.replicas(), "pod");
+            actions.push(format!(
+                "deletes the {pods} of {} {}, with all data that no volume keeps",
+                dependency.kind, dependency.name
+            ));
+        }
+        if faults.crash.is_some() {
+            let again = if faults.scout().is_some() { ", and another one during an outage" } else { "" };
+            actions.push(format!("kills the container of a pod{again}"));
         }
         if self.repairs() {
             actions.push("replaces pods that don't recover from a fault, one at a time".into());

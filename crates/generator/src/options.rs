@@ -10,7 +10,7 @@ use crate::{
 };
 use soak_api::spec::{
     criteria::MAX_ACCEPTED_CHANGES,
-    test::{Method, TestSpec},
+    test::{Method, TestSpec, is_name},
 };
 use soak_api::{advice, advice::TestOption};
 
@@ -21,6 +21,8 @@ const MAX_IGNORED_BYTES: usize = 160;
 const RECOVERY_SECONDS: std::ops::RangeInclusive<u64> = 10..=1_200;
 /// Maximum number of expected statuses.
 const MAX_STATUSES: usize = 8;
+/// Maximum length of the text that ends a job.
+const MAX_UNTIL_BYTES: usize = 256;
 /// Maximum size of a compiled pattern.
 const MAX_PATTERN_BYTES: usize = 1 << 20;
 
@@ -74,6 +76,18 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
             TestOption::Write,
             advice!["needs a load, so it must not be set together with ", TestOption::Rate.set(0)],
         ));
+    }
+    if options.via.is_some() && options.via_service().is_none() {
+        return Err(Refusal::invalid(TestOption::Via, "must be service/NAME"));
+    }
+    if options.via.is_some() && options.rate == Some(0) {
+        return Err(Refusal::invalid(
+            TestOption::Via,
+            advice!["needs a load, so it must not be set together with ", TestOption::Rate.set(0)],
+        ));
+    }
+    if options.until.as_ref().is_some_and(|text| text.trim().is_empty() || text.len() > MAX_UNTIL_BYTES) {
+        return Err(Refusal::invalid(TestOption::Until, format!("must be text with at most {MAX_UNTIL_BYTES} bytes")));
     }
     writes::parse(options)?;
     Selection::new(&options.faults, false).resolve()?;
@@ -144,6 +158,9 @@ pub fn check_pattern(text: &str) -> Result<String, String> {
 pub(crate) trait OptionsExt {
     /// Returns whether the user has named the requests.
     fn has_paths(&self, workload: &Workload) -> bool;
+    /// Returns the name of the Service in `--via`.
+    fn via_service(&self) -> Option<&str>;
+
     /// Returns the values that the user has given a parameter.
     fn values_of(&self, name: &str) -> Option<Varying>;
     /// Returns the same for a placeholder in a path, where `n` and `uuid` vary by default.
@@ -160,6 +177,11 @@ pub(crate) trait OptionsExt {
 impl OptionsExt for TestOptions {
     fn has_paths(&self, workload: &Workload) -> bool {
         !self.paths.is_empty() || self.write.is_some() || workload.description.is_some()
+    }
+
+    fn via_service(&self) -> Option<&str> {
+        let (kind, name) = self.via.as_ref()?.split_once('/')?;
+        (["service", "services", "svc"].contains(&&*kind.to_lowercase()) && is_name(name)).then_some(name)
     }
 
     fn values_of(&self, name: &str) -> Option<Varying> {

@@ -26,8 +26,14 @@ impl Design<'_> {
     /// Returns the selection that lacks one experiment, unless that changes another one.
     fn find_selection_without(&self, kind: ExperimentKind) -> Option<Selection> {
         let (without, mut others) = (self.selection.without(kind.name()), self.selection.resolve().ok()?);
+        let mut rest = without.resolve().ok()?;
         others.retain(|experiment| experiment.kind != kind);
-        (without.resolve().ok()? == others).then_some(without)
+        // The crash is left out wherever the kill is.
+        if kind == ExperimentKind::Kill {
+            others.retain(|experiment| experiment.kind != ExperimentKind::Crash);
+            rest.retain(|experiment| experiment.kind != ExperimentKind::Crash);
+        }
+        (rest == others && kind != ExperimentKind::ReplaceDependency).then_some(without)
     }
 
     /// Returns the options of the shortest test that has a part.
@@ -47,6 +53,10 @@ impl Design<'_> {
             PartKind::Experiment(Lifecycle) if self.faults.restart.is_some() => self.shortest(&[Restart, Lifecycle], 0),
             PartKind::Experiment(Lifecycle) => {
                 self.shortest(&Vec::from_iter(self.faults.kill.map(|it| it.kind).into_iter().chain([Lifecycle])), 0)
+            }
+            PartKind::Experiment(ExperimentKind::ReplaceDependency) => {
+                let option = self.options.replace_dependency.iter().map(|it| TestOption::ReplaceDependency.set(it));
+                Advice::join([self.shortest(&[], 0)].into_iter().chain(option), " ")
             }
             PartKind::Experiment(kind) => self.shortest(&[kind], 0),
             PartKind::SecondBurst => self.shortest(&[Burst, Restart, Lifecycle], 0),

@@ -6,7 +6,7 @@ use k8s_openapi::{
 };
 use kube::ResourceExt;
 
-use crate::{Workload, container, neighbors};
+use crate::{TestOptions, Workload, container, neighbors, options::OptionsExt};
 use soak_api::{
     advice,
     advice::{Advice, TestOption},
@@ -69,7 +69,7 @@ pub(crate) enum Protocol {
     Tcp,
 }
 
-/// TCP port of a Service that selects the pods.
+/// TCP port of a Service that selects the pods, or of the one in `--via`.
 #[derive(Clone, Copy)]
 pub(crate) struct Port<'a> {
     workload: &'a Workload,
@@ -77,12 +77,16 @@ pub(crate) struct Port<'a> {
     pub(crate) spec: &'a ServicePort,
     /// Number of the port in the pods.
     pub(crate) target: i32,
+    /// Whether the Service leads to other pods, so that the probes and the ports of the workload say nothing about it.
+    pub(crate) is_indirect: bool,
 }
 
 /// Reason why no port gets the load. Each has the list of the ports in question.
 #[derive(Debug)]
 pub(crate) enum NoPort {
     NoService,
+    /// The Service in `--via` has this name, and no TCP port.
+    NoOtherService(String),
     Unknown {
         name: String,
         ports: String,
@@ -96,6 +100,7 @@ impl NoPort {
     pub(crate) fn describe(&self) -> Advice {
         match self {
             Self::NoService => "no Service selects the pods".into(),
+            Self::NoOtherService(name) => format!("the namespace has no Service {name} with a TCP port").into(),
             Self::Unknown { name, ports } => format!("no Service has the port {name}; the ports are {ports}").into(),
             Self::NotForClients(ports) => {
                 advice![format!("no port seems to be for clients; choose one of {ports} with "), TestOption::Port]
@@ -108,10 +113,11 @@ impl NoPort {
 }
 
 /// Returns the port that `--port` names or that clients use, or the reason why the soak can have no load.
-pub(crate) fn choose<'a>(workload: &'a Workload, requested: Option<&str>, has_paths: bool) -> Result<Port<'a>, NoPort> {
-    let all = find_all(workload);
+pub(crate) fn choose<'a>(workload: &'a Workload, options: &TestOptions, has_paths: bool) -> Result<Port<'a>, NoPort> {
+    let (requested, via) = (options.port.as_deref(), options.via_service());
+    let all = via.map_or_else(|| find_all(workload), |name| find_of_service(workload, name));
     if all.is_empty() {
-        return Err(NoPort::NoService);
+        return Err(via.map_or(NoPort::NoService, |name| NoPort::NoOtherService(name.into())));
     }
     let is_candidate = |port: &Port<'_>| match requested {
         Some(name) => port.has_name(name),
@@ -146,10 +152,24 @@ pub(crate) fn find_all(workload: &Workload) -> Vec<Port<'_>> {
         let ports = service.spec.iter().flat_map(|spec| spec.ports.iter().flatten());
         for spec in ports.filter(|port| port.protocol.as_deref().is_none_or(|it| it == "TCP")) {
             let target = spec.target_port.as_ref().map_or(Some(spec.port), |target| find_number(workload, target));
-            all.extend(target.map(|target| Port { workload, service, spec, target }));
+            all.extend(target.map(|target| Port { workload, service, spec, target, is_indirect: false }));
         }
     }
     all
+}
+
+/// Returns the ports of the Service with a name. Only its own pods could say which number the name of a port has there.
+fn find_of_service<'a>(workload: &'a Workload, name: &str) -> Vec<Port<'a>> {
+    let Some(service) = workload.services.iter().find(|service| service.name_any() == name) else { return Vec::new() };
+    if selects(service, workload) {
+        return find_all(workload).into_iter().filter(|port| port.service.name_any() == name).collect();
+    }
+    let ports = service.spec.iter().flat_map(|spec| spec.ports.iter().flatten());
+    let describe = |spec: &'a ServicePort| {
+        let target = if let Some(IntOrString::Int(number)) = spec.target_port { number } else { spec.port };
+        Port { workload, service, spec, target, is_indirect: true }
+    };
+    ports.filter(|port| port.protocol.as_deref().is_none_or(|it| it == "TCP")).map(describe).collect()
 }
 
 fn list(ports: &[Port<'_>]) -> String {
@@ -186,7 +206,7 @@ impl<'a> Port<'a> {
         let is_own = |probe: &&Probe| {
             let port = probe.http_get.as_ref().map(|it| &it.port).or(probe.tcp_socket.as_ref().map(|it| &it.port));
             let number = port.and_then(|port| find_number(self.workload, port));
-            number.or(probe.grpc.as_ref().map(|it| it.port)) == Some(self.target)
+            !self.is_indirect && number.or(probe.grpc.as_ref().map(|it| it.port)) == Some(self.target)
         };
         probes.into_iter().flatten().filter(is_own).collect()
     }
@@ -229,7 +249,7 @@ impl<'a> Port<'a> {
     }
 
     fn declaration(&self) -> Option<(&'a Container, &'a ContainerPort)> {
-        declared(self.workload).find(|(_, port)| port.container_port == self.target)
+        declared(self.workload).find(|(_, port)| !self.is_indirect && port.container_port == self.target)
     }
 
     /// Returns the names of the port in the Service and in its container.

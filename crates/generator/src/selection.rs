@@ -104,9 +104,16 @@ impl Selection {
                 "must select a fault; to leave one out, start with all, as in all,-burst",
             ));
         }
+        if !kinds.contains(&ExperimentKind::Kill) && !self.names(ExperimentKind::Crash) {
+            kinds.retain(|kind| *kind != ExperimentKind::Crash);
+        }
         let has = |kind| kinds.contains(&kind);
-        if has(ExperimentKind::Outage) && !has(ExperimentKind::Stall) && !has(ExperimentKind::Reset) {
-            if self.0.iter().any(|item| item.strip_prefix('-') == Some(ExperimentKind::Reset.name())) {
+        let lacks_scout = !has(ExperimentKind::Stall) && !has(ExperimentKind::Reset);
+        let is_excluded = |name: &str| self.0.iter().any(|item| item.strip_prefix('-') == Some(name));
+        let crash_needs_scout =
+            self.names(ExperimentKind::Crash) && !is_excluded(NETWORK) && !is_excluded(ExperimentKind::Reset.name());
+        if lacks_scout && (has(ExperimentKind::Outage) || has(ExperimentKind::Crash) && crash_needs_scout) {
+            if is_excluded(ExperimentKind::Reset.name()) {
                 let without = self.without(ExperimentKind::Outage.name()).option();
                 let problem =
                     advice!["outage needs stall or reset, which find the dependencies; add one, or use ", without];

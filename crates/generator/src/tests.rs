@@ -7,6 +7,7 @@ mod harm;
 mod namespaces;
 mod ordinary_setups;
 mod outages;
+mod queue_workers;
 mod snapshots;
 mod writes;
 
@@ -185,8 +186,8 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
-                    outages/outage-1 outages/outage-2 outages/outage-3 outages/reconnect \
-                    calm/calm calm/no-requests fill-pools/fill-pools \
+                    outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 outages/reconnect \
+                    calm/calm calm/no-requests crash/crash crash/cut crash/crash-in-outage crash/reconnect fill-pools/fill-pools \
                     restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
@@ -195,11 +196,11 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let outages =
         format!("{first} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
     let refill = format!("{last} && steps.burst.state == 'Succeeded'");
-    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, refill, last, last]));
+    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, last, refill, last, last]));
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
         assert_eq!(
             filtered["outside"],
-            json!({"phases": ["client-faults", "network-faults", "outages", "fill-pools"]})
+            json!({"phases": ["client-faults", "network-faults", "outages", "crash", "fill-pools"]})
         );
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
@@ -234,7 +235,7 @@ fn faults_excuse_only_lines_of_errors_that_program_survives() {
     let run = generate(&shop(), &with_faults("all", None)).0;
     let fails = |line: &str, is_in_fault: bool| {
         let monitors = run["spec"]["monitors"].as_array().unwrap().iter().filter_map(|it| it.get("podLogs"));
-        let mut active = monitors.filter(|it| !is_in_fault || it.get("outside").is_none());
+        let mut active = monitors.filter(|it| !is_in_fault || it["outside"] == json!({"phase": "crash"}));
         active.any(|it| regex::RegexSet::new(typed::<Vec<String>>(it["patterns"].clone())).unwrap().is_match(line))
     };
     for line in [
@@ -276,7 +277,7 @@ fn list_selects_faults() {
 
 #[test]
 fn longer_duration_gives_more_cycles_within_limit_of_containers() {
-    for (faults, expected) in [("all,-outage", [1, 2, 7, 12]), ("all", [1, 1, 6, 9])] {
+    for (faults, expected) in [("all,-outage", [1, 2, 7, 11]), ("all", [1, 1, 6, 6])] {
         let cycles = |duration| generate(&shop(), &with_faults(faults, Some(duration))).0["spec"]["cycles"].clone();
         assert_eq!(["8m", "12m", "30m", "720h"].map(cycles), expected);
     }
@@ -314,7 +315,7 @@ fn test_has_all_faults_in_one_cycle_and_equals_manifest_of_init() {
     assert_eq!(spec["failurePolicy"]["stopOnFinding"], true);
     assert_eq!(spec["monitors"][1]["podLeaks"]["ignore"], json!(["main.cache"]));
     assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
-    assert!(hints.contains("For about 11 minutes"), "{hints}");
+    assert!(hints.contains("For about 12 minutes"), "{hints}");
     for options in [TestOptions::default(), release(None)] {
         assert_eq!(phases(&generate_for(&test(), &shop(), &options).0), phases(&generate(&shop(), &options).0));
     }
@@ -530,7 +531,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm fill-pools restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm crash fill-pools restart kill rollback warm-up-again after-rollback"
     );
 }
 

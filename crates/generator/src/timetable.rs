@@ -36,6 +36,8 @@ pub(crate) const FEW_OUTAGES: u64 = 3;
 const LONG_SECONDS: u64 = 3_600;
 /// Duration of the outage of a dependency without recent traffic. Many caches keep their entries for a minute.
 pub(crate) const IDLE_OUTAGE_SECONDS: u64 = 70;
+/// Duration up to which an outage continues while the memory grows.
+pub(crate) const MAX_OUTAGE_SECONDS: u64 = 100;
 /// Time that a short stall needs with its recovery, in seconds.
 const SHORT_STALL_SECONDS: u64 = 15;
 /// Time that an outage needs for its start and for the recovery, in seconds.
@@ -224,6 +226,14 @@ impl Timetable {
         self.serve_seconds += freed.saturating_sub(needed) / needs.periods.count;
     }
 
+    /// Adds the faults that follow the last cycle. They take their time from the calm start, as far as a leak doesn't need it.
+    pub(crate) fn add_late_faults(&mut self, faults: &Faults) {
+        let seconds: u64 = faults.late().map(|fault| fault.seconds).sum();
+        let taken = seconds.min(self.serve_seconds.saturating_sub(UNBROKEN_SECONDS));
+        self.serve_seconds -= taken;
+        self.total_seconds += seconds - taken;
+    }
+
     /// Returns the calm time before the first fault of the network.
     pub(crate) const fn unbroken_seconds(&self) -> u64 {
         self.serve_seconds + self.rest_seconds
@@ -231,7 +241,8 @@ impl Timetable {
 }
 
 fn max_cycles(faults: &Faults, outages: u64) -> u64 {
-    (MAX_NETWORK_FAULTS - outages - faults.short_stalls)
+    // A dependency can also hang after its outage, and be down around a crash.
+    (MAX_NETWORK_FAULTS - 2 * outages - u64::from(faults.crash.is_some()) - faults.short_stalls)
         .checked_div(faults.network().len() as u64)
         .map_or(MAX_CYCLES, |times| times - REPETITIONS)
 }

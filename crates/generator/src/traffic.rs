@@ -59,6 +59,8 @@ pub(crate) struct Traffic {
     /// Number of the port in the pods.
     pub(crate) pod_port: i32,
     pub(crate) has_tls: bool,
+    /// Whether the Service leads to other pods than those of the workload.
+    pub(crate) is_indirect: bool,
     /// Whether clients find the pods through DNS, whose answers are cached.
     pub(crate) is_headless: bool,
     /// Time after which the workload itself considers a response too late.
@@ -85,7 +87,7 @@ impl Traffic {
     /// Returns the request of the port's probe. Paths and a description replace it, and mean that the port speaks HTTP.
     pub(crate) fn new(workload: &Workload, port: &Port<'_>, options: &TestOptions, run: &str) -> Result<Self, Refusal> {
         let (protocol, probe, description) = (port.protocol(), port.probe(), workload.description.as_ref());
-        let neighbor = neighbors::find(workload, port).map(ResourceExt::name_any);
+        let neighbor = if port.is_indirect { None } else { neighbors::find(workload, port).map(ResourceExt::name_any) };
         let own_service = (neighbor.is_some() && options.new_image.is_some())
             .then(|| OwnService::new(workload, port, format!("soak-{run}")))
             .transpose()
@@ -131,10 +133,11 @@ impl Traffic {
         }
         Ok(Self {
             has_tls: protocol == Protocol::Https || matches!(request, Request::Grpc { .. }) && port.seems_encrypted(),
-            is_headless: port.is_headless() && own_service.is_none(),
+            is_indirect: port.is_indirect,
+            is_headless: port.is_headless() && own_service.is_none() && !port.is_indirect,
             neighbor: neighbor.filter(|_| own_service.is_none()),
             own_service,
-            load_balancer: load_balancers::find(workload, port.target),
+            load_balancer: if port.is_indirect { None } else { load_balancers::find(workload, port.target) },
             pod_port: port.target,
             timeout_seconds: probe.and_then(|probe| probe.timeout_seconds).unwrap_or(1).clamp(1, MAX_SECONDS),
             base_url: format!("{}://{address}", if protocol == Protocol::Https { "https" } else { "http" }),

@@ -9,7 +9,7 @@ use soak_api::{
 /// Returns the weaknesses that make requests fail in a part.
 pub(crate) fn suspects(design: &Design<'_>, part: PartKind) -> Vec<Suspect> {
     let workload = design.workload;
-    if !design.has_load() || !part.replaces_pods() || part == PartKind::FreshPods {
+    if !design.has_load() || design.is_indirect() || !part.replaces_pods() || part == PartKind::FreshPods {
         return Vec::new();
     }
     let own = if part == PartKind::Experiment(ExperimentKind::Kill) {

@@ -168,6 +168,10 @@ pub struct Workload {
     /// Whether a `podUsage` monitor can take its place.
     pub can_read_usage: bool,
     pub network_mode: NetworkMode,
+    /// Reason why no helper on a node can kill a container.
+    pub helper_obstacle: Option<String>,
+    /// Workload of `--replace-dependency`.
+    pub dependency: Option<Box<Self>>,
     /// Number of these pods that the operator lets one fault affect.
     pub max_targets: u64,
     /// Name of the container that a service mesh adds to the pods.
@@ -199,6 +203,8 @@ impl Workload {
             inspection_obstacle: None,
             can_read_usage: true,
             network_mode: NetworkMode::EphemeralContainer,
+            helper_obstacle: None,
+            dependency: None,
             max_targets: u64::MAX,
             proxy: None,
             description: None,
@@ -220,8 +226,7 @@ impl Workload {
 
     /// Returns the URL at which the API server passes a request for a path on to the port for clients.
     pub fn proxy_url(&self, options: &TestOptions, path: &str) -> Result<String, Refusal> {
-        let port = ports::choose(self, options.port.as_deref(), true)
-            .map_err(|problem| Refusal::Impossible(problem.describe()))?;
+        let port = ports::choose(self, options, true).map_err(|problem| Refusal::Impossible(problem.describe()))?;
         let path = encode_path(path);
         // Such a segment would lead to other parts of the API server.
         if path.split(['/', '?']).any(|segment| segment.to_ascii_lowercase().replace("%2e", ".") == "..") {

@@ -74,7 +74,8 @@ pub(crate) fn parse(options: &TestOptions) -> Result<Option<Named>, Refusal> {
             format!(r#"must be JSON, such as '{{"name": "{TOKEN}"}}': {error}"#),
         ));
     }
-    if !body.contains(TOKEN) {
+    // The read of a job needn't show its input.
+    if !body.contains(TOKEN) && (options.until.is_none() || method == "PUT") {
         if method == "PUT" {
             return Err(Refusal::invalid(
                 TestOption::Body,

@@ -234,6 +234,8 @@ pub struct Write {
     pub request: Request,
     pub read_path: String,
     pub list_path: Option<String>,
+    /// Text that the read of a finished job contains.
+    pub until: Option<String>,
     pub deletes: bool,
 }
 

@@ -32,11 +32,18 @@ impl Survey<'_> {
         };
         match obstacle {
             None => NetworkMode::EphemeralContainer,
-            Some(_) if self.limits.has_node_helpers && self.may(self.on_pods("create", "exec")).await => {
-                NetworkMode::Node
-            }
+            Some(_) if self.find_helper_obstacle().await.is_none() => NetworkMode::Node,
             Some(obstacle) => NetworkMode::Impossible(obstacle),
         }
+    }
+
+    /// Returns why no helper on a node can act on the pods.
+    pub(crate) async fn find_helper_obstacle(&self) -> Option<String> {
+        if !self.limits.has_node_helpers {
+            return Some("the operator has no helpers on nodes".into());
+        }
+        let may_exec = self.may(self.on_pods("create", "exec")).await;
+        (!may_exec).then(|| "helpers on nodes need the permission to create pods/exec".into())
     }
 
     /// Returns whether a `podUsage` monitor would have its permission. The roles that a user prints contain it.

@@ -101,6 +101,10 @@ impl Survey<'_> {
         workload.inspection_obstacle = self.find_obstacle(&workload, pod.as_ref()).await;
         workload.can_read_usage = workload.inspection_obstacle.is_none() || self.can_read_usage().await;
         workload.network_mode = self.find_network_mode(&workload, pod.as_ref()).await;
+        workload.helper_obstacle = self.find_helper_obstacle().await;
+        if let Some(dependency) = &options.replace_dependency {
+            workload.dependency = Some(self.read_workload(dependency).await?.into());
+        }
         workload.running_spec = pod.and_then(|pod| pod.spec);
         // A webhook adds the proxy, so the template seldom has it.
         workload.proxy = workload.running_pod().and_then(mesh::proxy).map(str::to_owned);
@@ -116,6 +120,13 @@ impl Survey<'_> {
         reference: &WorkloadRef,
         options: &TestOptions,
     ) -> Result<Workload, SurveyError> {
+        let mut workload = self.read_workload(reference).await?;
+        workload.services = self.list(ListParams::default()).await?;
+        workload.select_container(options)?;
+        Ok(workload)
+    }
+
+    async fn read_workload(&self, reference: &WorkloadRef) -> Result<Workload, SurveyError> {
         let WorkloadRef { kind, name, .. } = reference;
         let pods = match kind {
             _ if !is_name(name) => None,
@@ -124,10 +135,7 @@ impl Survey<'_> {
             WorkloadKind::DaemonSet => self.read_pods::<DaemonSet>(name).await?,
         };
         let missing = || SurveyError::NotFound { workload: reference.clone(), namespace: self.namespace.into() };
-        let mut workload = Workload::new(*kind, name, self.namespace, pods.ok_or_else(missing)?);
-        workload.services = self.list(ListParams::default()).await?;
-        workload.select_container(options)?;
-        Ok(workload)
+        Ok(Workload::new(*kind, name, self.namespace, pods.ok_or_else(missing)?))
     }
 
     /// Returns the response of the service to a path, up to one byte more than a limit. The API server passes the request on.

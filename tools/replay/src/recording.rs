@@ -16,7 +16,7 @@ use soak_analysis::load::Tick;
 use soak_api::{
     RunState, SoakRun,
     checkpoint::{Alert, Failure, Inspection, OutputValue, RunPhase, SectionKind, StepKey},
-    findings::{Restart, Stop},
+    findings::{ExperimentResult, Restart, Stop},
 };
 use soak_helper::ephemeral::inspect::Line;
 
@@ -38,6 +38,9 @@ pub struct Recording {
     pub restarts: BTreeMap<String, Vec<Restart>>,
     /// Names of the pods that weren't ready, from each time on.
     pub unready_pods: Vec<(DateTime<Utc>, Vec<String>)>,
+    /// Latest start of a container of a pod, from each time on. Unset while one of them doesn't run.
+    #[serde(default)]
+    pub container_starts: Vec<(DateTime<Utc>, String, Option<DateTime<Utc>>)>,
     /// Verdict of the operator, if it was recorded.
     pub live: Option<Verdict>,
 }
@@ -70,6 +73,9 @@ pub struct End {
     pub at: DateTime<Utc>,
     pub failure: Option<Failure>,
     pub outputs: BTreeMap<String, OutputValue>,
+    /// Effect of its fault. Older recordings have it in the outputs.
+    #[serde(default)]
+    pub experiment: Option<Box<ExperimentResult>>,
 }
 
 /// Log of an inspector, with the facts about its container.

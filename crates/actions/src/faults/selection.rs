@@ -104,8 +104,11 @@ pub(super) async fn select_targets(
     let count = count.of(group.len());
     let names = match plan.order {
         TargetOrder::Random => soak_plan::injection::choose(ctx.seed, group, count),
-        TargetOrder::Oldest => {
+        TargetOrder::Oldest | TargetOrder::Newest => {
             group.sort_by_cached_key(|name| (matching.created_at.get(name), name.clone()));
+            if plan.order == TargetOrder::Newest {
+                group.reverse();
+            }
             group.truncate(count);
             group
         }
@@ -181,7 +184,7 @@ impl Candidates {
                 }
             }
         }
-        if plan.order == TargetOrder::Oldest {
+        if plan.order != TargetOrder::Random {
             self.created_at.extend(objects.iter().filter_map(|it| Some((it.name_any(), it.creation_timestamp()?))));
         }
         self.names.extend(objects.into_iter().filter_map(|object| object.metadata.name));

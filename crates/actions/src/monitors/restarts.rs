@@ -141,7 +141,16 @@ impl Reader<'_> {
         let facts = ContainerEnd { at, is_oom_killed, exit_code, probes, events: events.as_deref(), log: &log };
         let (cause, killed_at) = (facts.cause(), facts.killed_at());
         let seen_at = clock::now().trunc_subsecs(3);
-        Restart { pod: end.pod.clone(), at, killed_at, seen_at, cause, exit_code, is_node_busy: false }
+        Restart {
+            pod: end.pod.clone(),
+            at,
+            killed_at,
+            seen_at,
+            cause,
+            exit_code,
+            is_node_busy: false,
+            is_injected: false,
+        }
     }
 
     async fn events(&self, end: &End) -> Option<Vec<EventRecord>> {

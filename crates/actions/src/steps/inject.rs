@@ -20,7 +20,7 @@ use crate::faults::mechanisms::deletion::is_ready;
 use soak_api::{
     FailureInjection, FailureInjectionSpec, FailureInjectionStatus, Reason,
     checkpoint::OutputValue,
-    findings::{Dependency, Effect},
+    findings::{Dependency, Effect, ExperimentKind},
     spec::step::{DeleteAfter, InjectStep, ResourceRef, ResourceStep},
     status::injection::{InjectionPhase, Shortfall},
 };
@@ -105,6 +105,8 @@ struct Targets {
     all: usize,
     /// Pods that still exist and are not ready.
     unready: usize,
+    /// Latest start of one of their containers. Unset unless all of them run.
+    started_at: Option<DateTime<Utc>>,
 }
 
 /// Returns `None` if the numbers are unknown.
@@ -116,18 +118,29 @@ fn count_targets(pods: &Listing, object: &Value) -> Option<Targets> {
         !is_ready(pod) && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
     };
     targets.first()?;
-    Some(Targets { all: targets.len(), unready: pods.objects().ok()??.iter().filter(is_unready).count() })
+    let pods = pods.objects().ok()??;
+    let own = pods.iter().filter(|pod| targets.contains(&&*pod.name_any()));
+    let containers = own.flat_map(|pod| pod.data["status"]["containerStatuses"].as_array().into_iter().flatten());
+    let starts: Option<Vec<DateTime<Utc>>> =
+        containers.map(|it| DateTime::deserialize(&it["state"]["running"]["startedAt"]).ok()).collect();
+    let started_at = starts.and_then(|all| all.into_iter().max());
+    Some(Targets { all: targets.len(), unready: pods.iter().filter(is_unready).count(), started_at })
 }
 
 /// Adds the readiness of the targets to the state of a step that waits for the recovery of a load.
 fn with_targets(
     ctx: &StepContext<'_>,
     observation: StepObservation,
-    Targets { all, unready }: Targets,
+    Targets { all, unready, started_at }: Targets,
 ) -> StepObservation {
     let is_unready = ctx.step.load_recovery.as_ref().is_some_and(|recovery| recovery.is_unready(unready, all));
     match observation {
         StepObservation::Finished(mut result) => {
+            if let Some(at) = started_at
+                && ctx.step.experiment_kind() == Some(ExperimentKind::Crash)
+            {
+                result.outputs.insert(InjectStep::CONTAINER_STARTED_AT.into(), OutputValue::Text(at.to_rfc3339()));
+            }
             result.outputs.insert(
                 InjectStep::UNREADY_TARGETS.into(),
                 OutputValue::Integer(unready.try_into().unwrap_or(i64::MAX)),

@@ -18,6 +18,8 @@ pub struct WriteTick {
     pub removed: u32,
     /// Number of this worker's writes that have been missing for a while, if it has changed.
     pub missing: Option<u32>,
+    /// Time at which the newest job was sent that has just finished.
+    pub finished_job: Option<i64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub audits: Vec<Audit>,
     /// Reason why the worker has stopped these writes.
@@ -63,6 +65,8 @@ impl WriteTick {
     pub const MAX_OPEN: usize = 1_000;
 
     pub(crate) fn is_valid(&self) -> bool {
-        self.audits.len() <= 3 * Self::MAX_OPEN && self.audits.iter().all(|audit| Tick::is_time(audit.at))
+        self.audits.len() <= 3 * Self::MAX_OPEN
+            && self.finished_job.is_none_or(Tick::is_time)
+            && self.audits.iter().all(|audit| Tick::is_time(audit.at))
     }
 }

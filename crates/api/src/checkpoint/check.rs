@@ -96,6 +96,9 @@ pub struct Evidence {
     /// Whether the check is inconclusive because other programs starved the pods while its requests were slow.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_node_busy: bool,
+    /// Whether the node had no idle CPU while most of the slow requests waited, although that doesn't excuse them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_node_full: bool,
     /// Change by someone else that makes the check inconclusive, such as the restart of a dependency.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub disturbance: Option<String>,

@@ -35,6 +35,18 @@ pub struct LoadHealth {
     /// Latest seconds of the faults with `recovery.examine`, by their ends in seconds since 1970.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub course: BTreeMap<i64, SecondCounts>,
+    /// Progress of the writes with `until`. Unset until one of them has finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub jobs: Option<JobProgress>,
+}
+
+/// Times at which a load has enqueued its latest jobs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobProgress {
+    /// Latest one that the service has acknowledged.
+    pub acknowledged: i64,
+    /// Latest one that has finished.
+    pub finished: i64,
 }
 
 /// Requests of all workers in one second, without their distribution.

@@ -22,6 +22,7 @@ use crate::{
 };
 
 mod busy_node;
+mod calls;
 mod cause;
 mod check;
 mod cluster;
@@ -40,6 +41,7 @@ mod section;
 mod signal;
 
 pub use busy_node::{AfterRepair, BadSeconds};
+pub use calls::{CallCounts, CallSample, ServerCalls, UsualCalls, UsualTraffic};
 pub use cause::Cause;
 pub use check::{
     BaselineData, CheckResult, CheckStatus, ChecksState, ComparedPhase, Episode, Evidence, FailedRequests, Origin,
@@ -56,7 +58,7 @@ pub use load::{
     Activation, FaultWindow, LoadAttempt, LoadDisturbance, LoadResults, LoadStatus, MAX_FAULT_WINDOWS, Replaced,
     SampledTime, Slot, Worker,
 };
-pub use load_health::{Denial, LoadHealth, LoadSecond, NormalOperation, SecondCounts};
+pub use load_health::{Denial, JobProgress, LoadHealth, LoadSecond, NormalOperation, SecondCounts};
 pub use monitor::{Alert, AlertState, Alerts, MAX_ALERTS, MonitorStatus, PodUsage, RECENT_ALERTS, WorkloadState};
 pub use notification::{Notification, NotificationKind, NotificationState};
 pub use reading::{Reading, SiteChange, WaitGroup, Waits};

@@ -134,6 +134,10 @@ pub struct MonitorStatus {
     /// Effect of faults on the pods of a `podLeaks` monitor. Set when the first fault starts.
     #[schemars(skip)]
     pub residues: Option<Box<super::Residues>>,
+    /// Traffic of the pods of a `podLeaks` monitor with their dependencies. Set when the first fault starts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub usual_calls: Option<Box<super::UsualCalls>>,
     /// CPU of the pods of a `podLeaks` monitor in the phases that are compared or profiled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]

@@ -26,6 +26,9 @@ pub struct Dependency {
     pub connections: u32,
     /// Whether its traffic was as steady as the requests of a load.
     pub is_used: bool,
+    /// Whether the pods call the addresses of its pods, and not that of a Service.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_direct: bool,
 }
 
 /// Traffic of all pods with one dependency.
@@ -35,6 +38,7 @@ struct Group {
     addresses: BTreeSet<IpAddr>,
     connections: u32,
     busy_percent: u32,
+    is_direct: bool,
 }
 
 impl Dependency {
@@ -64,6 +68,7 @@ impl Dependency {
             name,
             connections: group.connections,
             is_used: group.busy_percent >= BUSY_PERCENT,
+            is_direct: group.is_direct,
         };
         rank(pods).into_iter().map(describe).collect()
     }
@@ -99,6 +104,7 @@ fn rank<'a>(pods: impl Iterator<Item = &'a [PeerTraffic]>) -> Vec<(String, Group
         known.addresses.extend(own.addresses);
         known.connections = known.connections.max(own.connections);
         known.busy_percent = known.busy_percent.max(own.busy_percent);
+        known.is_direct |= own.is_direct;
     }
     let mut ranked = Vec::from_iter(all);
     ranked.sort_by_key(|(_, group)| Reverse((group.busy_percent.min(BUSY_PERCENT), group.connections)));
@@ -109,10 +115,11 @@ fn rank<'a>(pods: impl Iterator<Item = &'a [PeerTraffic]>) -> Vec<(String, Group
 /// Returns the dependencies of one pod by their names.
 fn group(traffic: &[PeerTraffic]) -> BTreeMap<String, Group> {
     let mut all: BTreeMap<String, Group> = BTreeMap::new();
-    for PeerTraffic { peer, name, connections, busy_percent } in traffic {
+    for PeerTraffic { peer, name, is_pod, connections, busy_percent } in traffic {
         let Ok(peer) = peer.parse::<SocketAddr>() else { continue };
         let group = all.entry(name.clone().unwrap_or_else(|| format!("port {}", peer.port()))).or_default();
         group.port = peer.port();
+        group.is_direct |= is_pod;
         group.addresses.insert(peer.ip());
         group.connections = group.connections.saturating_add(*connections);
         group.busy_percent = group.busy_percent.saturating_add(*busy_percent);
@@ -126,7 +133,7 @@ mod tests {
     use crate::checkpoint::MAX_OUTPUT_BYTES;
 
     fn traffic(peer: &str, name: Option<&str>, connections: u32, busy_percent: u32) -> PeerTraffic {
-        PeerTraffic { peer: peer.into(), name: name.map(str::to_owned), connections, busy_percent }
+        PeerTraffic { is_pod: false, peer: peer.into(), name: name.map(str::to_owned), connections, busy_percent }
     }
 
     #[test]

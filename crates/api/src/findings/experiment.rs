@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Dependency, Diagnosis, Outage};
+use super::{Dependency, Diagnosis, Outage, PodState, RequestEffect};
 use crate::{
     checkpoint::OutputValue,
     spec::{
-        fault::{ClientBehavior, ConnectionFault},
+        fault::{ClientBehavior, ConnectionFault, Signal},
         step::InjectStep,
     },
 };
@@ -31,6 +31,8 @@ pub enum ExperimentKind {
     DeadConnections,
     /// One dependency refuses its connections.
     Outage,
+    /// One dependency doesn't respond.
+    Hang,
     /// Packets are delayed or lost.
     BadNetwork,
     /// Many requests arrive at once.
@@ -45,6 +47,10 @@ pub enum ExperimentKind {
     Restart,
     /// Pods are deleted.
     Kill,
+    /// A container is killed, and restarts in its pod.
+    Crash,
+    /// The pods of a dependency are deleted.
+    ReplaceDependency,
     /// The pods are watched while they start, stop and idle.
     Lifecycle,
 }
@@ -63,14 +69,23 @@ pub enum ExperimentGroup {
 impl ExperimentKind {
     /// Returns the kind for the template of an `inject` step, unless its fault has no specific advice.
     pub fn of(template: &Value) -> Option<Self> {
+        let recovery = &template["recovery"];
+        let is_examined = recovery["examine"] == true;
         if template["network"].is_object() {
             return Some(match ConnectionFault::deserialize(&template["network"]["connections"]) {
+                Ok(ConnectionFault::Stall) if is_examined => Self::Hang,
                 Ok(ConnectionFault::Stall) => Self::Stall,
-                Ok(ConnectionFault::Reset) if template["recovery"]["examine"] == true => Self::Outage,
+                Ok(ConnectionFault::Reset) if is_examined => Self::Outage,
                 Ok(ConnectionFault::Reset) => Self::Reset,
                 Ok(ConnectionFault::Dead) => Self::DeadConnections,
                 Err(_) => Self::BadNetwork,
             });
+        }
+        if Signal::deserialize(&template["process"]["signal"]).is_ok_and(|signal| signal == Signal::Kill) {
+            return (recovery["load"].is_string() || recovery["monitor"].is_string()).then_some(Self::Crash);
+        }
+        if template["podKill"].is_object() && is_examined {
+            return Some(Self::ReplaceDependency);
         }
         if template["podKill"].is_object() {
             return Some(if template["podKill"]["oneByOne"] == true { Self::Restart } else { Self::Kill });
@@ -91,11 +106,13 @@ impl ExperimentKind {
     /// Returns what it acts on.
     pub const fn group(self) -> ExperimentGroup {
         match self {
-            Self::Stall | Self::Reset | Self::DeadConnections | Self::Outage | Self::BadNetwork => {
+            Self::Stall | Self::Reset | Self::DeadConnections | Self::Outage | Self::Hang | Self::BadNetwork => {
                 ExperimentGroup::Network
             }
             Self::Burst | Self::Abort | Self::ConnectAndClose | Self::UnknownPaths => ExperimentGroup::Clients,
-            Self::Restart | Self::Kill | Self::Lifecycle => ExperimentGroup::Pods,
+            Self::Restart | Self::Kill | Self::Crash | Self::ReplaceDependency | Self::Lifecycle => {
+                ExperimentGroup::Pods
+            }
         }
     }
 
@@ -106,7 +123,12 @@ impl ExperimentKind {
 
     /// Returns whether the pods can't reach some dependency at all.
     pub const fn cuts_dependency_off(self) -> bool {
-        matches!(self, Self::Stall | Self::Reset | Self::Outage)
+        matches!(self, Self::Stall | Self::Reset | Self::Outage | Self::Hang)
+    }
+
+    /// Returns whether the result of an earlier step decides whether it occurs.
+    pub const fn is_conditional(self) -> bool {
+        matches!(self, Self::Outage | Self::Hang | Self::Crash)
     }
 
     /// Returns whether the load must recover while the fault lasts. The fault then ends.
@@ -163,6 +185,8 @@ pub struct Effect {
     pub unready_at: Option<DateTime<Utc>>,
     /// Behavior of the service during an outage.
     pub outage: Option<Outage>,
+    /// Result of the requests while one dependency has hung.
+    pub hang: Option<RequestEffect>,
 }
 
 /// Return of a load to normal after a fault.
@@ -175,6 +199,10 @@ pub struct Recovery {
     pub seconds: Option<f64>,
     /// Symptom that remained at the timeout.
     pub symptom: Option<String>,
+    /// State of the pods at the timeout.
+    pub state: Option<PodState>,
+    /// Time from which the recovery from a crash counts.
+    pub counted_from: Option<DateTime<Utc>>,
     /// Kinds of symptoms that the load has had, the latest one last.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub symptom_kinds: Vec<String>,
@@ -213,12 +241,15 @@ impl ExperimentResult {
 
     /// Returns the outputs through which expressions and checks read the result.
     pub fn outputs(&self) -> impl Iterator<Item = (String, OutputValue)> + use<> {
-        let Self { effect, recovery, .. } = self;
+        let Self { effect, recovery, dependencies, .. } = self;
+        let is_used = dependencies.first().is_some_and(|dependency| dependency.is_used);
+        let is_optional = is_used && effect.outage.as_ref().is_some_and(|outage| outage.requests.succeeds());
         let count = |count: u64| OutputValue::Integer(count.try_into().unwrap_or(i64::MAX));
         let all = [
             (InjectStep::PEERS, effect.peers.clone().map(OutputValue::Text)),
             (InjectStep::SHORTFALL, effect.shortfall.clone().map(OutputValue::Text)),
             (InjectStep::HUNG_CONNECTIONS, effect.hung_connections.map(count)),
+            (InjectStep::OPTIONAL, is_optional.then_some(OutputValue::Bool(true))),
             (InjectStep::LOAD_RECOVERY, recovery.seconds.map(OutputValue::Number)),
             (InjectStep::LOAD_SYMPTOM, recovery.symptom.clone().map(OutputValue::Text)),
             (InjectStep::BUSY_NODE, recovery.is_node_busy.then_some(OutputValue::Bool(true))),

@@ -6,10 +6,13 @@ use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Dependency, Diagnosis, ExperimentKind, Finding, Lifecycle, Outage, RestartCause, Uncertainty};
+use super::{
+    Dependency, Diagnosis, ExperimentKind, Finding, Lifecycle, LostConnections, Outage, PodState, RequestEffect,
+    RestartCause, Uncertainty,
+};
 use crate::{
     Reason,
-    checkpoint::{Cause, SectionKind, TimeRange},
+    checkpoint::{Cause, Runtime, SectionKind, TimeRange},
 };
 use soak_analysis::content::MixUps;
 
@@ -30,6 +33,12 @@ pub struct Incidents {
     /// Servers that the targets of these faults have called, the busiest one first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<Dependency>,
+    /// Busy connections that the pods haven't opened again after a fault.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_connections: Vec<LostConnections>,
+    /// Runtime of the containers that these faults have affected, if they were inspected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runtime: Option<Runtime>,
     /// Worst measurements of how the inspected containers start, stop and idle.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lifecycle: Option<Box<Lifecycle>>,
@@ -114,6 +123,8 @@ pub struct Incident {
     pub is_node_busy: bool,
     /// Result of the careful repair after a missing recovery.
     pub diagnosis: Option<Diagnosis>,
+    /// State of the pods at a missing recovery.
+    pub state: Option<PodState>,
     /// Number of occurrences.
     pub times: u32,
     /// Number of sections with an occurrence.
@@ -184,6 +195,8 @@ pub struct FaultResult {
     pub dependency: Option<Dependency>,
     /// Behavior of the service during the first outage.
     pub outage: Option<Outage>,
+    /// Result of the requests while only that dependency has hung.
+    pub hang: Option<RequestEffect>,
     /// Largest number of dead connections on which the pods have waited until the end of the fault.
     pub hung_connections: Option<u64>,
     /// Responses of a burst that had the data of another URL.

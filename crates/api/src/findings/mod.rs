@@ -2,6 +2,7 @@
 //!
 //! This folder may use the checkpoint.
 
+mod calls;
 mod content;
 mod dependency;
 mod diagnosis;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkpoint::Cause;
 
+pub use calls::{LostConnections, PodState, PodStateKind};
 pub use content::{ContentResults, EmptyResponses, LastingEmptiness};
 pub use dependency::Dependency;
 pub use diagnosis::Diagnosis;
@@ -78,6 +80,10 @@ pub enum FindingKind {
     GrowingQueue,
     /// Warning: requests wait on dead connections without a timeout.
     HungRequests,
+    /// Warning: requests do without a dependency that is down, but time out while it hangs.
+    BlockingDependency,
+    /// Warning: a busy connection has no successor after a fault.
+    StoppedConsumer,
     /// Warning: the start takes much of the time that the liveness probe allows.
     SlowStart,
     /// Warning: a container is killed at the end of its grace period.

@@ -45,6 +45,12 @@ pub enum RequestEffect {
     },
     /// The requests get no response.
     Hang,
+    /// The jobs of the load finish.
+    JobsFinish,
+    /// The jobs of the load don't finish.
+    JobsWait,
+    /// The load has no job for a queue worker.
+    NoJobs,
 }
 
 /// Growth of the live heap, or else of the memory, of the pod in which it is slowest.

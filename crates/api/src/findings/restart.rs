@@ -62,6 +62,9 @@ pub struct Restart {
     /// Whether other programs starved the pod while its probe failed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_node_busy: bool,
+    /// Whether a fault of the run has killed it, or it has ended during the outage around that crash.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_injected: bool,
 }
 
 impl Restart {

@@ -13,6 +13,9 @@ use soak_analysis::writes::Untested;
 pub struct WriteResults {
     /// Method and path, such as `POST /items`.
     pub title: String,
+    /// Whether each write is a job, which must finish.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_job: bool,
     /// Reason why they couldn't be checked.
     pub untested: Option<Untested>,
     /// Number of writes that the service has acknowledged.

@@ -230,7 +230,7 @@ impl StepRecord {
     /// Returns whether the step was only there in case that it is needed: the outage of a further dependency, or a restart by evictions.
     pub fn is_spare(&self) -> bool {
         self.started_at.is_none()
-            && matches!(self.experiment().kind, Some(ExperimentKind::Outage | ExperimentKind::Restart))
+            && self.experiment().kind.is_some_and(|kind| kind.is_conditional() || kind == ExperimentKind::Restart)
     }
 
     /// Returns the fault that the step has injected.

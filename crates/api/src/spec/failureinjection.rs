@@ -73,7 +73,7 @@ pub struct TargetSelector {
     /// Place that all targets share: `Node` or `Zone`. The operator chooses one at random, and selects all matching pods there, or `count` or
     /// `percent` of them. Only for pods. `Zone` needs `get` on nodes, unless the pods have the label `topology.kubernetes.io/zone`.
     pub group_by: Option<Topology>,
-    /// Order in which `count` and `percent` select: `Random` (default), or `Oldest`, which selects the same objects each time. A `podLeaks`
+    /// Order in which `count` and `percent` select: `Random` (default), `Newest`, or `Oldest`, which selects the same objects each time. A `podLeaks`
     /// monitor inspects the oldest pods too.
     pub order: Option<TargetOrder>,
 }
@@ -86,6 +86,8 @@ pub enum TargetOrder {
     Random,
     /// Order of creation.
     Oldest,
+    /// Reverse order of creation.
+    Newest,
 }
 
 /// Place of a pod.
@@ -170,9 +172,15 @@ pub struct Recovery {
     /// template of an `inject` step. Dead connections last until then.
     #[schemars(length(min = 1, max = 128))]
     pub load: Option<String>,
-    /// Whether the run also examines what the service does while its connections are `Reset` or `Dead`, which can give warnings and an
-    /// error about the readiness probe. Requires `load`.
+    /// Name of a `podLeaks` monitor whose pods must again have their usual connections and traffic, as a queue worker does. Only for
+    /// the template of an `inject` step.
+    #[schemars(length(min = 1, max = 128))]
+    pub monitor: Option<String>,
+    /// Whether the run also examines what the service does while its `connections` have a fault, or after `podKill` has deleted the pods
+    /// of a dependency. That can give warnings, and an error about the readiness probe. Requires `load` or `monitor`.
     pub examine: Option<bool>,
+    /// Time after which an examined `Reset` ends, unless the memory of its targets still grows. Defaults to its `duration`.
+    pub min_duration: Option<Duration>,
     /// Object that shows whether the system is healthy. Requires `successCondition`.
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.

@@ -93,12 +93,15 @@ pub struct TestOptions {
     /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
     #[arg(long)]
     pub duration: Option<Duration>,
-    /// Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, restart, kill and lifecycle, or the
-    /// groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.
+    /// Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, crash, restart, kill and lifecycle,
+    /// or the groups all, network, clients and none. A minus leaves one out, as in all,-burst. Defaults to all, and to none with a new image.
     #[arg(long, value_name = "LIST", value_delimiter = ',', allow_hyphen_values = true)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 160)))]
     pub faults: Vec<String>,
+    /// Workload of a dependency whose pods the test deletes once, such as statefulset/redis. Their data may be lost.
+    #[arg(long, value_name = "KIND/NAME")]
+    pub replace_dependency: Option<WorkloadRef>,
     /// Image of a release. The test rolls it out, compares it with the current one, and rolls it back. The faults then test this image.
     #[arg(long, value_name = "IMAGE")]
     #[schemars(length(max = 255))]
@@ -117,6 +120,10 @@ pub struct TestOptions {
     #[arg(long, value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RATE)), conflicts_with = "script")]
     #[schemars(range(max = MAX_RATE))]
     pub rate: Option<u32>,
+    /// Service of another workload that gets the load, such as service/api for the API that enqueues the jobs of a queue worker.
+    #[arg(long, value_name = "service/NAME")]
+    #[schemars(length(max = 80))]
+    pub via: Option<String>,
     /// Name or number of the port that gets the load. Defaults to the one for clients.
     #[arg(long)]
     #[serde(default, deserialize_with = "read_port")]
@@ -141,6 +148,10 @@ pub struct TestOptions {
     #[arg(long, value_name = "TEXT", requires = "write")]
     #[schemars(length(max = 4096))]
     pub body: Option<String>,
+    /// Text that the read of a write must contain in the end, such as "status":"done". It makes each write a job that must finish.
+    #[arg(long, value_name = "TEXT", conflicts_with = "script")]
+    #[schemars(length(min = 1, max = 256))]
+    pub until: Option<String>,
     /// Methods of the operations of the OpenAPI spec that the load sends. With POST or PUT, it reads its writes back. Defaults to GET,HEAD.
     #[arg(long, value_name = "LIST", value_delimiter = ',', ignore_case = true, requires = "openapi")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

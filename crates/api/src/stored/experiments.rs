@@ -34,6 +34,7 @@ pub fn from_outputs(step: &str, outputs: &Outputs) -> Option<Box<ExperimentResul
         peers: text("peers"),
         shortfall: text("shortfall"),
         mix_ups: None,
+        hang: None,
         hung_connections: if let Some(OutputValue::Integer(count)) = outputs.get("hungConnections") {
             Some(count.unsigned_abs())
         } else {
@@ -48,6 +49,8 @@ pub fn from_outputs(step: &str, outputs: &Outputs) -> Option<Box<ExperimentResul
         symptom_kinds: text("symptomKinds").map_or_default(|kinds| kinds.split(',').map(str::to_owned).collect()),
         unready_seconds: number("unreadySeconds"),
         extended_at: None,
+        state: None,
+        counted_from: None,
         is_node_busy: is_set("busyNode"),
         is_node_full: is_set("fullNode"),
         is_cured: is_set("isCured"),

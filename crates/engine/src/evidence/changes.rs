@@ -5,7 +5,11 @@ use chrono::{DateTime, Utc};
 use super::End;
 use crate::{Context, monitor::monitor_status};
 use soak_analysis::load::TimeSpan;
-use soak_api::{RunState, checkpoint::WorkloadState, findings::Ending};
+use soak_api::{
+    RunState,
+    checkpoint::WorkloadState,
+    findings::{Ending, ExperimentKind},
+};
 use soak_plan::{
     Plan,
     monitor::{Disturbance, Place, Source},
@@ -26,6 +30,7 @@ impl Disturbances {
         let monitors = context.observations.monitors.values();
         let is_relevant = |disturbance: &&Disturbance| match &disturbance.place {
             Place::OnlyPod => !replaces_pods(plan, status, disturbance.from),
+            Place::Service { .. } if replaces_dependency(status, disturbance.from) => false,
             Place::Service { name, is_named } => {
                 *is_named
                     || monitors.clone().any(|it| it.inspections.services.contains(name))
@@ -51,6 +56,16 @@ fn is_dependency(service: &str, status: &RunState) -> bool {
     let earlier = status.incidents.iter().flat_map(|incidents| &incidents.dependencies);
     let mut all = steps.flat_map(|step| &step.experiment().dependencies).chain(earlier);
     all.any(|dependency| dependency.name.rsplit_once(':').is_some_and(|(host, _)| host == service))
+}
+
+/// Returns whether the run itself was replacing the pods of a dependency at a time.
+fn replaces_dependency(status: &RunState, at: DateTime<Utc>) -> bool {
+    let mut steps = status.current_section.iter().flat_map(|section| &section.phases).flat_map(|phase| &phase.steps);
+    steps.any(|step| {
+        step.experiment().kind == Some(ExperimentKind::ReplaceDependency)
+            && step.started_at.is_some_and(|start| start <= at)
+            && step.finished_at.is_none_or(|end| at <= end)
+    })
 }
 
 /// Returns whether the run itself can have removed a pod at a time.

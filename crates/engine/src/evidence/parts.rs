@@ -3,14 +3,14 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use crate::{
-    Context,
+    Context, crashes,
     loads::health::{self, Symptom},
     run::step,
 };
 use soak_api::{
     Reason,
     checkpoint::{Failure, LoadHealth, StepState, StepStatus},
-    findings::{Before, ExperimentGroup, Uncertainty},
+    findings::{Before, ExperimentGroup, ExperimentKind, Uncertainty},
     status::test_plan::PartKind,
 };
 use soak_plan::{
@@ -46,6 +46,11 @@ fn find_symptom(judges_latency: bool, context: &Context<'_>) -> Option<Symptom> 
 /// Returns whether a step can start now. If the service doesn't get normal in time, the step is skipped with an uncertainty.
 pub(crate) fn may_start(phase: &str, plan: &StepPlan, status: &mut StepStatus, context: &mut Context<'_>) -> bool {
     if !starts_experiment(phase, plan, context) || status.experiment().before == Some(Before::Normal) {
+        return true;
+    }
+    // The outage around a crash has already waited for a normal service.
+    if plan.experiment_kind() == Some(ExperimentKind::Crash) && crashes::find_outage(status, context).is_some() {
+        status.experiment_mut().before = Some(Before::Normal);
         return true;
     }
     let Some(symptom) = find_symptom(plan.load_recovery.is_some(), context) else {

@@ -14,7 +14,7 @@ use soak_api::{
 };
 
 /// Number of seconds that are kept. They cover the longest outage of a test, and the delay of its ticks.
-const MAX_SECONDS: i64 = 90;
+const MAX_SECONDS: i64 = 120;
 /// Number of requests from which a time says something.
 const MIN_REQUESTS: u64 = 20;
 /// Share of the due requests that must end. The others are still in flight.
@@ -71,6 +71,13 @@ pub(crate) fn find_effect(health: &LoadHealth, from: DateTime<Utc>, until: DateT
         return RequestEffect::Hang;
     }
     if median > latency_limit(health) { RequestEffect::Slow { seconds: median } } else { RequestEffect::Succeed }
+}
+
+/// Returns whether more than a few requests of a time have timed out.
+pub(crate) fn has_many_timeouts(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> bool {
+    let seconds = within(health, from, until);
+    let sum = |count: fn(&SecondCounts) -> u64| seconds.iter().map(|second| count(second) as f64).sum::<f64>();
+    sum(|it| it.timed_out) > EXTRA_FAILURES * sum(|it| it.due.max(it.ended))
 }
 
 /// Returns the cause of most failures in the second of a time that had most of them.

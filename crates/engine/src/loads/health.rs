@@ -22,15 +22,39 @@ pub(crate) enum Symptom {
     Hanging,
     /// The P95 is too high, in seconds.
     Slow { p95: f64, normal: f64 },
+    /// No job that the load has enqueued since the fault has finished.
+    NoJob,
+    /// A queue worker lacks its usual traffic.
+    NoTraffic { dependency: String },
+}
+
+/// State of the work that a queue worker does, which no response shows.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Work {
+    Normal,
+    Missing(Symptom),
+    /// Nothing has measured it yet.
+    Unknown,
 }
 
 impl Symptom {
     /// [Kind](Self::kind) of all symptoms in which requests are slow or time out.
     pub(crate) const DELAY: &str = "Delay";
 
+    /// Kind of all symptoms of a queue worker.
+    pub(crate) const NO_WORK: &str = "NoWork";
+
     /// Returns whether requests are slow or time out.
     pub(crate) fn is_delay(&self) -> bool {
-        !matches!(self, Self::Failures { cause, .. } if cause != cause::TIMEOUT)
+        match self {
+            Self::Failures { cause, .. } => cause == cause::TIMEOUT,
+            Self::Hanging | Self::Slow { .. } => true,
+            Self::NoJob | Self::NoTraffic { .. } => false,
+        }
+    }
+
+    pub(crate) const fn is_of_queue_worker(&self) -> bool {
+        matches!(self, Self::NoJob | Self::NoTraffic { .. })
     }
 
     /// Returns the time for which requests wait, in seconds.
@@ -52,6 +76,8 @@ impl Symptom {
                     format!("{part} requests{still} fail ({})", cause::describe(cause))
                 }
             }
+            Self::NoJob => "no new job has finished".into(),
+            Self::NoTraffic { dependency } => format!("a pod{still} lacks its usual connections to {dependency}"),
             Self::Hanging => format!("requests{still} get no response"),
             Self::Slow { p95, normal } => {
                 format!("the P95 is{still} {} instead of {}", format::duration(*p95), format::duration(*normal))
@@ -63,6 +89,7 @@ impl Symptom {
     pub(crate) fn kind(&self) -> &str {
         match self {
             Self::Failures { cause, .. } if !self.is_delay() => cause,
+            Self::NoJob | Self::NoTraffic { .. } => Self::NO_WORK,
             _ => Self::DELAY,
         }
     }
@@ -137,6 +164,15 @@ pub(crate) fn find_symptom(health: &LoadHealth) -> Option<Symptom> {
     }
     let (p95, normal) = ended.latency().quantile(0.95).zip(normal)?;
     (p95 > limit).then_some(Symptom::Slow { p95, normal })
+}
+
+/// Returns whether a job has finished that was enqueued after a time. A load without jobs is normal.
+pub(crate) fn judge_jobs(health: &LoadHealth, from: i64) -> Work {
+    match health.jobs {
+        Some(jobs) if jobs.acknowledged <= from => Work::Unknown,
+        Some(jobs) if jobs.finished <= from => Work::Missing(Symptom::NoJob),
+        _ => Work::Normal,
+    }
 }
 
 #[cfg(test)]

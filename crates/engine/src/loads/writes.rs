@@ -10,7 +10,7 @@ use soak_analysis::{
     writes::{Audit, Fate, TOKEN, WriteTick},
 };
 use soak_api::{
-    checkpoint::{LoadDisturbance, Replaced},
+    checkpoint::{JobProgress, LoadDisturbance, Replaced},
     findings::{AffectedWrites, ExperimentKind, WriteResults},
     spec::load::WriteRequest,
     status::test_plan::PartKind,
@@ -26,10 +26,13 @@ const MAX_TITLE: usize = 120;
 
 /// Returns the results before the first write.
 pub(super) fn new(requests: &[WriteRequest]) -> BTreeMap<String, WriteResults> {
-    let new = |WriteRequest { name, url, .. }: &WriteRequest| {
+    let new = |WriteRequest { name, url, until, .. }: &WriteRequest| {
         let path = url.splitn(4, '/').nth(3).unwrap_or_default().split('?').next().unwrap_or_default();
         let title = format!("{} /{path}", if url.contains(TOKEN) { "PUT" } else { "POST" });
-        (name.clone(), WriteResults { title: text::cut(&title, MAX_TITLE), ..WriteResults::default() })
+        (
+            name.clone(),
+            WriteResults { title: text::cut(&title, MAX_TITLE), is_job: until.is_some(), ..WriteResults::default() },
+        )
     };
     requests.iter().map(new).collect()
 }
@@ -53,6 +56,9 @@ impl Decision<'_, '_> {
             if let Some(results) = self.load.writes.get_mut(name) {
                 add(results, writes, tick.until, all);
             }
+            if let Some(health) = &mut self.load.health {
+                add_jobs(&mut health.jobs, writes, tick.from);
+            }
         }
     }
 
@@ -62,7 +68,12 @@ impl Decision<'_, '_> {
             name: fault.path(),
             time: [fault.first_from, fault.until.unwrap_or(now)].into(),
             replaces: match fault.kind {
-                Some(ExperimentKind::Kill | ExperimentKind::Restart) => Replaced::SomePods,
+                Some(
+                    ExperimentKind::Kill
+                    | ExperimentKind::Restart
+                    | ExperimentKind::Crash
+                    | ExperimentKind::ReplaceDependency,
+                ) => Replaced::SomePods,
                 _ => Replaced::NoPod,
             },
         });
@@ -88,6 +99,18 @@ fn add(results: &mut WriteResults, tick: &WriteTick, now: i64, disturbances: &[L
     results.untested = results.untested.or(tick.untested);
     for audit in &tick.audits {
         add_audit(results, *audit, now, disturbances);
+    }
+}
+
+fn add_jobs(progress: &mut Option<JobProgress>, tick: &WriteTick, from: i64) {
+    if let Some(at) = tick.finished_job {
+        let jobs = progress.get_or_insert_default();
+        (jobs.acknowledged, jobs.finished) = (jobs.acknowledged.max(at), jobs.finished.max(at));
+    }
+    if let Some(jobs) = progress
+        && tick.acknowledged > 0
+    {
+        jobs.acknowledged = jobs.acknowledged.max(from);
     }
 }
 
@@ -118,6 +141,10 @@ fn add_audit(results: &mut WriteResults, Audit { at, fate }: Audit, now: i64, di
         Fate::Vanished if let Some(replacement) = replacements.next() => {
             count(&mut results.wiped, Some(replacement));
             results.wiped_seconds = Some(results.wiped_seconds.map_or(seconds, |known| known.min(seconds)));
+        }
+        // A job can wait in a worker long before the fault that loses it.
+        Fate::Lost if results.is_job => {
+            count(&mut results.lost, nearest.or(disturbances.iter().find(|it| at <= it.time.last)))
         }
         Fate::Lost if nearest.is_some() => count(&mut results.lost, nearest),
         Fate::Vanished | Fate::Lost => results.expired += 1,

@@ -28,7 +28,12 @@ pub(super) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
                 continue;
             }
             let has_result = |until| until <= context.now;
+            // A start during an outage can wait for its end.
+            let mut restarts = status.monitors().iter().flat_map(|monitor| &monitor.restarts);
+            let follows_crash =
+                inspection.restarts > 0 && restarts.any(|it| it.is_injected && it.pod == inspection.pod);
             let own = Lifecycle {
+                start: if follows_crash { None } else { measured.start.clone() },
                 runtime: inspection.runtime,
                 stop: measured.stop.filter(|stop| stop.awaited_until().is_none_or(has_result)),
                 oversized_heap: find_oversized_heap(inspection),

@@ -23,7 +23,7 @@ use chrono::{DateTime, SubsecRound, Utc};
 use serde_json::json;
 
 use super::Context;
-use crate::{busy_node, faults, roles, signals, time::outages, verdict::checks::leaks};
+use crate::{busy_node, calls, faults, roles, signals, time::outages, verdict::checks::leaks};
 use freshness::request_evaluation;
 use gaps::{add_failed_time, failing_since, measure_downtime};
 use soak_api::{
@@ -141,6 +141,8 @@ pub(super) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
     signals::store(status, context);
     if status.termination.is_none() {
         lifecycle::store(plan, status, context);
+        calls::usual::store(plan, status, context);
+        calls::lost::store(plan, status, context);
     }
 }
 
@@ -213,8 +215,15 @@ fn update_alerts(
             continue;
         }
         if let Some(it) = &condition {
-            alert.policy =
-                alert.policy.max(policy::find(monitor, &monitor.rules[index], alert.since, it.until, status));
+            alert.policy = alert.policy.max(policy::find(
+                monitor,
+                &monitor.rules[index],
+                alert.since,
+                it.until,
+                &alert.subject,
+                alerts,
+                status,
+            ));
         }
         // The condition may have ended long before the operator could write the status. `ended_conditions` omits a later condition
         // that was shorter than `for`.
@@ -258,12 +267,13 @@ fn update_alerts(
         if rejected.contains(&(index, fires)) {
             continue;
         }
+        let policy = policy::find(monitor, rule, it.since, it.until, &subject, alerts, status);
         let alert = Alert {
             monitor: monitor.name.clone(),
             alert: rule.name.clone(),
             subject,
             severity: rule.severity,
-            policy: policy::find(monitor, rule, it.since, it.until, status),
+            policy,
             state,
             since: it.since,
             fired_at: fires.then_some(context.now),

@@ -2,7 +2,12 @@
 
 use chrono::{DateTime, Utc};
 
-use soak_api::{RunState, checkpoint::Episode, spec::monitor::AlertPolicy};
+use crate::crashes;
+use soak_api::{
+    RunState,
+    checkpoint::{Alerts, Episode},
+    spec::monitor::AlertPolicy,
+};
 use soak_plan::monitor::{MonitorPlan, RulePlan};
 
 /// Milliseconds after the step of a fault in which it can still cause an alert.
@@ -18,8 +23,14 @@ pub(super) fn find(
     rule: &RulePlan,
     since: DateTime<Utc>,
     until: DateTime<Utc>,
+    subject: &str,
+    alerts: &Alerts,
     status: &RunState,
 ) -> AlertPolicy {
+    let stored = alerts.monitors.iter().find(|it| it.name == monitor.name);
+    if stored.is_some_and(|it| crashes::explains_alert(&it.restarts, subject, since, until)) {
+        return AlertPolicy::Record;
+    }
     if !monitor.has_default_policy {
         return rule.policy;
     }

@@ -1,7 +1,7 @@
 //! Ends of containers with their reasons, as `podHealth` monitors report them.
 
 use super::monitor_status;
-use crate::Context;
+use crate::{Context, crashes};
 use soak_api::{
     RunState,
     checkpoint::{Alerts, SectionStatus},
@@ -18,7 +18,12 @@ pub(super) fn store(monitor: &str, observation: &MonitorObservation, alerts: &mu
     for restart in &observation.restarts {
         // After a restart of the operator, the monitor reports the recent ones again.
         if !stored.iter().any(|known| (&known.pod, known.at) == (&restart.pod, restart.at)) {
-            stored.push(Restart { is_node_busy: context.overloads.explain_kill(restart), ..restart.clone() });
+            let is_injected = crashes::is_injected(restart, stored, context);
+            stored.push(Restart {
+                is_node_busy: context.overloads.explain_kill(restart),
+                is_injected,
+                ..restart.clone()
+            });
         }
     }
     stored.sort_by(|one, other| (one.seen_at, &one.pod).cmp(&(other.seen_at, &other.pod)));

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use serde_json::{Value, json};
 
 use super::monitor_status;
-use crate::{Context, verdict::checks::leaks};
+use crate::{Context, calls, verdict::checks::leaks};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     Reason, RunState,
@@ -42,8 +42,9 @@ pub(crate) fn variable(
         }
         // The count takes long, and a phase needs its variables in each decision.
         if phase.is_none_or(|phase| phase.conditions().any(|condition| monitor.is_read_by(condition))) {
-            summary["suspects"] =
-                leaks::calm_end::count_suspects(monitor, status, observations.monitors.get(&monitor.name)).into();
+            let observation = observations.monitors.get(&monitor.name);
+            let residues = leaks::calm_end::count_suspects(monitor, status, observation);
+            summary["suspects"] = (residues + calls::lost::count_suspects(&monitor.name, status, observation)).into();
         }
         (monitor.name.clone(), summary)
     };

@@ -12,6 +12,7 @@ use crate::{Context, terminate};
 use soak_api::{
     Reason, RunState,
     checkpoint::RunPhase,
+    findings::FindingKind,
     records::{Blame, BlameReader, Verdict},
     spec::test::WorkloadRef,
     status::test_plan::TestPlan,
@@ -74,5 +75,8 @@ pub(crate) fn spare_service(phase: RunPhase, status: &RunState) -> RunPhase {
     let Some(end) = status.termination.as_ref().filter(|_| status.test_plan.is_some()) else { return phase };
     let verdict = Verdict { phase, reason: end.reason.clone(), message: String::new(), cause: end.cause.clone() };
     let blame = verdict.blame(status.cycles.completed, BlameReader::Report);
-    if blame == Some(Blame::Test) { RunPhase::Inconclusive } else { phase }
+    // No failure of the test itself can put the data of one request into the response to another.
+    let has_mix_up = status.loads.iter().any(|load| load.content.as_ref().is_some_and(|it| it.mix_ups.is_some()))
+        && status.findings.iter().any(|finding| finding.kind == FindingKind::WrongResponse);
+    if blame == Some(Blame::Test) && !has_mix_up { RunPhase::Inconclusive } else { phase }
 }

@@ -2,12 +2,14 @@
 
 mod adaptive_schedule;
 mod busy_node;
+mod calls;
 mod checkpoint;
 mod clusters;
 mod completion;
 mod control;
 mod control_flow;
 mod cpu;
+mod crashes;
 mod evidence;
 mod explore;
 mod for_each;

@@ -10,7 +10,7 @@ use soak_api::findings::{ContentResults, WriteResults};
 use soak_api::{
     Reason, RunState,
     checkpoint::{Outcome, RunPhase, SectionKind, SectionStatus, StepState, StepStatus},
-    findings::{ExperimentResult, Finding, Incidents, Lifecycle, MAX_STATUS_FINDINGS},
+    findings::{ExperimentResult, Finding, Incidents, Lifecycle, LostConnections, MAX_STATUS_FINDINGS},
     records::{AlertRecord, CycleRecord, Environment, LoadRecord, MonitorRecord, RunRef, SummaryRecord, Verdict},
     spec::monitor::AlertPolicy,
 };
@@ -58,6 +58,7 @@ pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) 
         count_events(old) == count_events(status)
             && old.check_results() == status.check_results()
             && lifecycle(old) == lifecycle(status)
+            && lost_connections(old) == lost_connections(status)
     };
     if before.is_some_and(is_same) {
         return;
@@ -80,6 +81,10 @@ pub(crate) fn update(plan: &Plan, status: &mut RunState, context: &Context<'_>) 
 
 fn lifecycle(status: &RunState) -> Option<&Lifecycle> {
     status.incidents.as_ref()?.lifecycle.as_deref()
+}
+
+fn lost_connections(status: &RunState) -> &[LostConnections] {
+    status.incidents.as_ref().map_or(&[], |incidents| &incidents.lost_connections)
 }
 
 /// Returns numbers that change with each event that can change the findings.
@@ -132,6 +137,7 @@ fn count_examined(status: &RunState) -> usize {
     let has_result = |step: &StepStatus| {
         let ExperimentResult { effect, uncertainty, .. } = step.experiment();
         effect.outage.is_some()
+            || effect.hang.is_some()
             || effect.hung_connections.is_some()
             || effect.mix_ups.is_some()
             || uncertainty.is_some()

@@ -14,7 +14,7 @@ use soak_api::{
     Reason, RequestFigure, advice,
     advice::TestOption,
     checkpoint::{CheckResult, Evidence, Outcome, OutputValue, RunPhase, SmallestLeak, StepState},
-    findings::{ExperimentKind, Finding, FindingKind, Uncertainty},
+    findings::{ExperimentKind, ExperimentResult, Finding, FindingKind, Uncertainty},
     format,
     records::{PhaseRecord, StepRecord},
     spec::{criteria::Statistic, step::InjectStep},
@@ -50,8 +50,11 @@ impl<'a> Table<'a> {
         let first_of_network = all.iter().position(|(kind, _)| is_of_network(*kind));
         let has_no_dependency = self.has_no_dependency(&all);
         if let Some(index) = first_of_network.filter(|_| has_no_dependency) {
-            let hint = self.run.word(advice!["if it has some, send a request that needs them with ", TestOption::Path]);
-            let result = format!("the service called no dependency; {hint}");
+            let mut result = "the service called no dependency".to_owned();
+            if !self.run.summary.loads.is_empty() {
+                result +=
+                    &self.run.word(advice!["; if it has some, send a request that needs them with ", TestOption::Path]);
+            }
             all[index] = (PartKind::Between, Part { name: NETWORK.into(), mark: Mark::Skipped, result });
             all.retain(|(kind, _)| !is_of_network(*kind));
         }
@@ -61,8 +64,8 @@ impl<'a> Table<'a> {
 
     fn row(&self, part: &PlannedPart) -> Option<Part> {
         use ExperimentKind::{
-            Abort, BadNetwork, Burst, ConnectAndClose, DeadConnections, Kill, Lifecycle, Outage, Reset, Restart, Stall,
-            UnknownPaths,
+            Abort, BadNetwork, Burst, ConnectAndClose, Crash, DeadConnections, Hang, Kill, Lifecycle, Outage,
+            ReplaceDependency, Reset, Restart, Stall, UnknownPaths,
         };
         match part.kind {
             PartKind::Steady
@@ -73,11 +76,13 @@ impl<'a> Table<'a> {
             | PartKind::Rollback
             | PartKind::OldAgain => self.period(part),
             PartKind::Experiment(
-                Stall | Reset | DeadConnections | BadNetwork | Burst | Abort | ConnectAndClose | UnknownPaths,
+                Stall | Reset | DeadConnections | BadNetwork | Burst | Abort | ConnectAndClose | UnknownPaths
+                | ReplaceDependency,
             ) => self.fault(part),
+            PartKind::Experiment(Crash) => self.crash(),
             PartKind::Experiment(Restart | Kill) => self.replacement(part.kind),
             // These have a row only for a problem. The dependencies have their own table.
-            PartKind::Experiment(Outage) | PartKind::SecondBurst => self.problem(part.kind),
+            PartKind::Experiment(Outage | Hang) | PartKind::SecondBurst => self.problem(part.kind),
             PartKind::Between => self.problem(part.kind).filter(|_| self.is_final()),
             PartKind::Idle => self.idle(),
             PartKind::Comparison => self.comparison(),
@@ -361,6 +366,39 @@ impl<'a> Table<'a> {
             (_, Some(seconds)) => row(kind, Mark::Ok, format!("{start}recovered in {}", whole_seconds(seconds))),
             (_, None) => return None,
         })
+    }
+
+    /// Returns the row of the crash under load, and of the one during an outage.
+    fn crash(&self) -> Option<Part> {
+        let kind = PartKind::Experiment(ExperimentKind::Crash);
+        self.problem(kind).or_else(|| {
+            self.time_of(kind)?;
+            let crashes =
+                self.steps(kind).into_iter().filter(|step| step.experiment().kind == Some(ExperimentKind::Crash));
+            let describe = |step: &StepRecord| {
+                let ExperimentResult { effect, recovery, .. } = step.experiment();
+                let time = whole_seconds(recovery.seconds?);
+                Some(match &effect.peers {
+                    Some(peers) => {
+                        format!("in {time} from a start while {} was down", text::cut(peers, MAX_DEPENDENCIES))
+                    }
+                    None => format!("in {time}"),
+                })
+            };
+            Some(match crashes.map(describe).collect::<Option<Vec<String>>>() {
+                Some(times) if !times.is_empty() => row(kind, Mark::Ok, format!("recovered {}", times.join(", and "))),
+                _ if self.findings.iter().any(|it| it.kind == FindingKind::NoRecovery)
+                    && self.has_failed_step(kind) =>
+                {
+                    row(kind, Mark::Failed, "didn't recover")
+                }
+                _ => row(kind, Mark::Unclear, "nothing has shown a recovery"),
+            })
+        })
+    }
+
+    fn has_failed_step(&self, kind: PartKind) -> bool {
+        self.steps(kind).iter().any(|step| step.state == StepState::Failed)
     }
 
     fn idle(&self) -> Option<Part> {

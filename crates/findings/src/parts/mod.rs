@@ -75,6 +75,8 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
         | Kind::RemovedByProbe
         | Kind::GrowingQueue
         | Kind::HungRequests
+        | Kind::BlockingDependency
+        | Kind::StoppedConsumer
         | Kind::ShortKeepAlive
         | Kind::OversizedHeap
         | Kind::GrowingFiles
@@ -145,6 +147,8 @@ pub(crate) fn find_cheapest(run: &Run<'_>, finding: &Finding) -> Option<PartKind
         | Kind::RemovedByProbe
         | Kind::GrowingQueue
         | Kind::HungRequests
+        | Kind::BlockingDependency
+        | Kind::StoppedConsumer
         | Kind::LogMatch
         | Kind::LostRequests
         | Kind::CheckFailed

@@ -21,6 +21,8 @@ pub(super) const fn describe(kind: FindingKind) -> Option<&'static str> {
         FindingKind::DelayedWrite => "some can't be read at once",
         FindingKind::GrowingQueue => "the memory keeps growing",
         FindingKind::HungRequests => "requests hang",
+        FindingKind::BlockingDependency => "an optional dependency blocks requests",
+        FindingKind::StoppedConsumer => "a connection never returned",
         FindingKind::SlowStart => "the start is slow",
         FindingKind::IgnoredSigterm => "a pod didn't stop in time",
         FindingKind::ShortKeepAlive => "closes idle connections early",

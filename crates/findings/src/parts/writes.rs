@@ -26,6 +26,9 @@ pub(super) fn describe(run: &Run<'_>) -> (Mark, String) {
         return (Mark::Skipped, "none could show a loss".into());
     }
     let acknowledged = sum(run, |it| if is_telling(it) { it.acknowledged } else { 0 });
+    if results(run).all(|it| it.is_job) {
+        return (Mark::Ok, format!("{} of {} finished, and none was lost", count(kept), counted(acknowledged, "job")));
+    }
     let duplicates = if results(run).filter(|it| is_telling(it)).all(WriteResults::can_show_duplicates) {
         ", none twice"
     } else {

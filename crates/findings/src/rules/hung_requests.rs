@@ -2,7 +2,7 @@
 
 use super::Claim;
 use crate::{
-    Run, advice,
+    Run, recovery_advice,
     words::{self, counted},
 };
 use soak_api::findings::FaultResult;
@@ -20,6 +20,6 @@ pub(super) fn check(run: &Run<'_>, result: &FaultResult) -> Option<Claim> {
             "requests hung for more than a minute on {connections} to {}, while others succeeded; after a failover, only TCP's own timeout of about 15 minutes would free their workers",
             words::peers(&result.fault)
         ),
-        fix: advice::for_dead_connections(&result.fault),
+        fix: recovery_advice::add_timeout(&words::peers(&result.fault), run.incidents.runtime),
     })
 }

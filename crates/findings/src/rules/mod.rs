@@ -4,6 +4,7 @@
 //! This folder may use the incidents of a run, and the advice.
 
 mod blocked_drain;
+mod blocking_dependency;
 #[cfg(test)]
 mod data_tests;
 pub(crate) mod growing_files;
@@ -17,6 +18,7 @@ mod readiness;
 mod short_keep_alive;
 mod slow_leak;
 mod slow_start;
+mod stopped_consumer;
 #[cfg(test)]
 mod tests;
 pub(crate) mod wrong_responses;
@@ -91,7 +93,7 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 16] = [
+static RULES: [Rule; 18] = [
     Rule { kind: FindingKind::LostWrite, level: Level::Error, check: Check::Load(wrong_writes::lost) },
     Rule { kind: FindingKind::DuplicateWrite, level: Level::Error, check: Check::Load(wrong_writes::duplicated) },
     Rule { kind: FindingKind::DelayedWrite, level: Level::Warning, check: Check::Load(wrong_writes::delayed) },
@@ -101,6 +103,12 @@ static RULES: [Rule; 16] = [
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
+    Rule {
+        kind: FindingKind::BlockingDependency,
+        level: Level::Warning,
+        check: Check::Fault(blocking_dependency::check),
+    },
+    Rule { kind: FindingKind::StoppedConsumer, level: Level::Warning, check: Check::Load(stopped_consumer::check) },
     Rule { kind: FindingKind::SlowStart, level: Level::Warning, check: Check::Pods(slow_start::check) },
     Rule { kind: FindingKind::IgnoredSigterm, level: Level::Warning, check: Check::Pods(ignored_sigterm::check) },
     Rule { kind: FindingKind::ShortKeepAlive, level: Level::Warning, check: Check::Pods(short_keep_alive::check) },

@@ -87,12 +87,12 @@ fn hung_requests_are_warning_until_probe_kills_pod_for_them() {
 }
 
 #[test]
-fn fix_for_kill_during_outage_is_timeout_if_requests_occupied_workers() {
+fn fix_for_kill_during_outage_starts_with_probe() {
     let fix = |requests: Value| {
         let summary = run(&[outage(true, json!({"requests": requests}))], &[(130, "LivenessProbe")]);
         find(&summary, &[]).remove(0).fix
     };
-    assert!(fix(json!("Hang")).starts_with("let calls to db:5432 fail within a few seconds"));
+    assert!(fix(json!("Hang")).starts_with("use a tcpSocket probe"));
     assert!(fix(json!({"Fail": {"share": 1, "seconds": 0.01}})).ends_with("probe a path that needs no dependency"));
 }
 
@@ -130,11 +130,52 @@ fn table_has_each_tested_dependency_and_gap_names_others() {
     let summary = run(&[stall, outage(true, failing)], &[]);
     assert_eq!(
         dependencies::rows(&summary, &[]),
-        [["db:5432", "up to 25", "requests fail after 3 ms; pods not ready", "10 s"]]
+        [["db:5432", "up to 25", "requests fail after 3 ms; pods not ready", "10 s", "not tested alone"]]
     );
     let gaps = find(&summary, &[]);
     assert!(gaps.len() == 1 && gaps[0].message.contains("without port 443 (because"), "{gaps:?}");
     assert!(dependencies::rows(&run(&[outage(false, json!({"requests": "Succeed"}))], &[]), &[]).is_empty());
+}
+
+#[test]
+fn dependency_blocks_only_if_requests_hang_with_it() {
+    for (requests, warning, cell) in [
+        (json!("Hang"), "blocking-dependency/db:5432", "requests get no response"),
+        (json!({"Slow": {"seconds": 0.5}}), "", "requests succeed after 500 ms"),
+    ] {
+        let mut summary = run(&[outage(true, json!({"requests": "Succeed"}))], &[]);
+        let hang = json!({"phase": "faults", "step": "hang-1", "behavior": "Hang", "dependency": {"name": "db:5432"}, "hang": requests});
+        summary.incidents.as_mut().unwrap().faults.push(serde_json::from_value(hang).unwrap());
+        assert_eq!(ids(&summary), (String::new(), warning.into()));
+        assert_eq!(dependencies::rows(&summary, &[])[0][4], cell);
+    }
+}
+
+#[test]
+fn faults_that_leave_pods_in_same_state_are_one_finding() {
+    for (dependency, expected) in
+        [("db:5432", "no-recovery/stall"), ("cache:6379", "no-recovery/stall no-recovery/reset")]
+    {
+        let mut record = cycle(&[fault("stall", [100, 200], Some(0)), fault("reset", [400, 500], Some(0))], &[]);
+        for (step, dependency) in record.phases[0].steps.iter_mut().zip(["db:5432", dependency]) {
+            let state = json!({"kind": "NoNewConnection", "dependency": dependency});
+            step.experiment.as_mut().unwrap().recovery.state = serde_json::from_value(state).unwrap();
+        }
+        assert_eq!(ids(&summary(RunPhase::Failed, &record, json!([]))).0, expected);
+    }
+}
+
+#[test]
+fn gap_for_further_dependency_names_its_real_reason() {
+    for (steps, reason) in [(2, "room for only 1 outage)"), (6, "first called it after")] {
+        let mut summary = run(&[outage(true, json!({"requests": "Hang"}))], &[]);
+        let late = json!({"name": "search:9200", "isDirect": true});
+        summary.incidents.as_mut().unwrap().dependencies.push(serde_json::from_value(late).unwrap());
+        let plan = json!({"workloadRef": {"kind": "Deployment", "name": "shop"}, "parts": [{"name": "outage", "steps": vec!["a/b"; steps]}]});
+        summary.test = serde_json::from_value(plan).unwrap();
+        let gaps = find(&summary, &[]);
+        assert!(gaps[0].message.contains(reason) && gaps[1].fix.contains("replaceDependency"), "{gaps:?}");
+    }
 }
 
 #[test]

@@ -15,6 +15,7 @@ use soak_api::{
 
 const STORE_FIRST: &str =
     "respond only after the write is stored, or is in a durable queue, and with status 503 if that fails";
+const ACKNOWLEDGE_LATE: &str = "acknowledge a job only after it has finished, let the queue soon deliver it again if its worker is lost, and make it safe to run twice; if the queue can lose jobs itself, enqueue unfinished ones again";
 const SHARE_STATE: &str = "keep the data in a database or on a volume that all pods share and that outlasts them, and not in the memory or on the disk of one pod";
 const REPEAT_SAFELY: &str = "give each write its ID before the first attempt, and let the database ignore a second one with that ID, because a statement can still be executed after its timeout";
 const COMMIT_FIRST: &str = "commit before you respond, and read a client's own writes from the primary database; if the delay is intended, respond with status 202";
@@ -53,6 +54,11 @@ pub(super) fn lost(run: &Run<'_>) -> Option<(Claim, Place)> {
             return Some(claim(message, SHARE_STATE, writes));
         }
         let writes = results.certain_losses()?;
+        if results.is_job {
+            let [lost, all] = [count(writes.count), counted(results.acknowledged, "job")];
+            let message = format!("{lost} of {all} of {title} never finished, although later ones did; the first one was lost during {}", name_cause(run, writes));
+            return Some(claim(message, ACKNOWLEDGE_LATE, writes));
+        }
         Some(claim(format!("{} could never be read, the first of them from {}", share(writes), name_cause(run, writes)), STORE_FIRST, writes))
     })
 }
@@ -88,7 +94,7 @@ pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
             results(run).filter_map(|it| Some(format!("{} ({})", it.title, is_wanted(it)?))).collect();
         (!all.is_empty()).then(|| format!("not tested: the writes of {}", all.join(", ")))
     };
-    let unusable = name(&|results| match results.untested.filter(|_| results.kept == 0)? {
+    let unusable = name(&|results| match results.untested.filter(|_| results.kept == 0 && !results.is_job)? {
         Untested::Rejected(status) => Some(format!("they get status {status}")),
         Untested::Unreadable => Some("no read returns them".into()),
     });
@@ -122,5 +128,24 @@ pub(crate) fn gaps(run: &Run<'_>) -> Vec<Finding> {
     ];
     all.into_iter()
         .filter_map(|(subject, message, fix)| Some(gap(FindingKind::NotTested, subject, message?, fix)))
+        .chain(unfinished_jobs(run))
         .collect()
+}
+
+/// Returns the gap for jobs of which not even the first ones have finished. Nothing has then shown that the queue worker works.
+fn unfinished_jobs(run: &Run<'_>) -> Option<Finding> {
+    let (WriteResults { title, .. }, untested) =
+        results(run).filter(|it| it.is_job && it.kept == 0).find_map(|it| Some((it, it.untested?)))?;
+    let message = match untested {
+        Untested::Rejected(status) => format!("no job was tested, because {title} gets status {status}"),
+        Untested::Unreadable => {
+            format!("no job of {title} has finished within a minute, or its read lacks the expected text")
+        }
+    };
+    let fix = if run.is_test() {
+        run.word(advice!["send one such request by hand, and compare the read of its job with ", TestOption::Until])
+    } else {
+        "correct the url, the body, the readPath or until of the write".into()
+    };
+    Some(gap(FindingKind::Incomplete, "jobs", message, fix))
 }

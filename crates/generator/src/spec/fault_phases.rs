@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    Builder, LOAD, escape, outages,
+    Builder, INSPECTORS, LOAD, escape, outages,
     steps::{self, calm_phase, phase, sleep},
 };
 use crate::{
@@ -32,6 +32,8 @@ const FILL_POOLS: &str = "fill-pools";
 /// Duration of a stall or a reset.
 const OUTAGE: Duration = Duration::from_secs(15);
 const SHORT_STALL: Duration = Duration::from_secs(3);
+/// Time in which a queue worker must notice dead connections. With the defaults of RabbitMQ, its heartbeats need up to three minutes.
+const HEARTBEAT_TIME: Duration = Duration::from_secs(200);
 /// Time in which the load writes again after its pause, before the pods are replaced, in seconds.
 const WRITE_SECONDS: u64 = 15;
 const EXPLANATION: [&str; 4] = [
@@ -45,7 +47,11 @@ const EXPLANATION: [&str; 4] = [
 pub(super) fn names(faults: &Faults) -> Vec<&'static str> {
     let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
     let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
-    repeated.chain(faults.outage.map(|_| outages::PHASE)).chain(faults.refill().map(|_| FILL_POOLS)).collect()
+    repeated
+        .chain(faults.outage.map(|_| outages::PHASE))
+        .chain(faults.late().map(Experiment::name))
+        .chain(faults.refill().map(|_| FILL_POOLS))
+        .collect()
 }
 
 impl Builder<'_> {
@@ -75,7 +81,7 @@ impl Builder<'_> {
         all.extend(self.outages(first));
         self.add_part(PartKind::Between);
         all.extend(self.calm_end(last));
-        all.extend(self.fill_pools(last));
+
         all
     }
 
@@ -104,7 +110,7 @@ impl Builder<'_> {
     }
 
     /// Returns the phase with the burst before the restart. A burst that has caused a finding doesn't occur again.
-    fn fill_pools(&mut self, last: Option<&String>) -> Option<Phase> {
+    pub(super) fn fill_pools(&mut self, last: Option<&String>) -> Option<Phase> {
         let burst = self.design.faults.refill()?;
         self.comment(
             &format!("phases/{FILL_POOLS}"),
@@ -141,9 +147,19 @@ impl Builder<'_> {
         // A percentage would also include the pods that an autoscaler adds later.
         let count = self.design.max_targets().try_into().ok();
         let target = TargetSelector { count, order: Some(TargetOrder::Oldest), ..self.pods() };
-        let timeout = self.design.options.recovery_timeout;
-        let recovery = Recovery { load: Some(LOAD.into()), timeout, ..Recovery::default() };
-        json!({"target": target, "recovery": recovery})
+        json!({"target": target, "recovery": self.recovery()})
+    }
+
+    /// Returns what shows that the pods have recovered. Without jobs, only its connections show that of a queue worker.
+    pub(super) fn recovery(&self) -> Recovery {
+        let design = self.design;
+        let needs_traffic = design.is_queue_worker() && !design.has_jobs() && design.inspects();
+        Recovery {
+            load: design.has_load().then(|| LOAD.into()),
+            monitor: needs_traffic.then(|| INSPECTORS.into()),
+            timeout: design.options.recovery_timeout,
+            ..Recovery::default()
+        }
     }
 
     /// Returns the fields of a `network` fault for all connections that the pods open.
@@ -160,6 +176,10 @@ impl Builder<'_> {
                 // Dead connections last until the load has recovered.
                 if connections == ConnectionFault::Dead {
                     template["recovery"]["examine"] = true.into();
+                    if self.design.is_queue_worker() {
+                        template["recovery"]["timeout"] =
+                            json!(self.design.options.recovery_timeout.unwrap_or(HEARTBEAT_TIME));
+                    }
                 } else {
                     template["duration"] = json!(OUTAGE);
                 }

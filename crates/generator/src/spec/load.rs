@@ -43,7 +43,9 @@ impl Builder<'_> {
             resources: Some(policies::worker_resources(workload, is_script))
                 .filter(|it| *it != default_resources(is_script)),
             template: policies::worker_template(workload, options),
-            connection_hint: traffic.and_then(|traffic| policies::connection_hint(workload, traffic.pod_port)),
+            connection_hint: traffic
+                .filter(|it| !it.is_indirect)
+                .and_then(|traffic| policies::connection_hint(workload, traffic.pod_port)),
             ..spec
         };
         Some(Load { name: LOAD.into(), spec })
@@ -152,12 +154,14 @@ impl Builder<'_> {
             "loads/users/http/writes",
             "Each write has a unique string. The load reads it at once and after a minute, and then deletes it.",
         );
+        let until = self.design.options.until.as_deref().map(escape);
         let convert = |write: &Write| WriteRequest {
             name: write.name.clone(),
             url: escape(&format!("{}{}", traffic.base_url, write.path)),
             body: escape(&write.body),
             read_path: escape(&write.read_path),
-            list_path: write.list_path.as_deref().map(escape),
+            list_path: if until.is_some() { None } else { write.list_path.as_deref().map(escape) },
+            until: until.clone(),
             delete: (write.deletion == Deletion::Impossible).then_some(false),
         };
         let (per_minute, limit) = writes::pace(self.design.times.total_seconds);
@@ -177,7 +181,8 @@ impl Builder<'_> {
             expectation if !expected.is_empty() => {
                 (expectation != Expectation::Success, [&SUCCESS_STATUS[..], expected].concat())
             }
-            Expectation::AnyAnswer if !is_test => {
+            // The jobs show that the other Service works.
+            Expectation::AnyAnswer if !is_test || traffic.is_indirect && self.design.has_jobs() => {
                 self.comment(&path, "No probe names a path, so any response of the application counts.");
                 (false, ANY_STATUS.into())
             }

@@ -4,6 +4,7 @@
 
 mod criteria;
 mod fault_phases;
+mod late_faults;
 mod load;
 mod monitors;
 mod outages;
@@ -11,7 +12,7 @@ mod phases;
 mod release_phases;
 mod steps;
 
-use crate::{Design, yaml::Comments};
+use crate::{Design, Workload, yaml::Comments};
 use soak_api::{
     Duration, Phase, SoakRunSpec, Step,
     spec::{
@@ -27,6 +28,8 @@ use soak_plan::permissions::referenced_secrets;
 
 /// Name of the load.
 const LOAD: &str = "users";
+/// Name of the monitor that inspects the main container.
+const INSPECTORS: &str = "pods";
 /// Maximum number of Secrets whose values a run redacts.
 const MAX_SECRETS: usize = 32;
 
@@ -94,13 +97,7 @@ impl Builder<'_> {
     }
 
     fn workload_ref(&self) -> ResourceRef {
-        let workload = self.design.workload;
-        ResourceRef {
-            api_version: "apps/v1".into(),
-            kind: workload.kind.to_string(),
-            name: workload.name.clone(),
-            namespace: None,
-        }
+        refer_to(self.design.workload)
     }
 
     fn failure_policy(&mut self) -> FailurePolicy {
@@ -123,6 +120,15 @@ impl Builder<'_> {
             pods: vec![PodSelection { selector, owner, ..PodSelection::default() }],
             redact: secrets.map(|name| NamedSecret { secret_name: escape(&name) }).collect(),
         }
+    }
+}
+
+fn refer_to(workload: &Workload) -> ResourceRef {
+    ResourceRef {
+        api_version: "apps/v1".into(),
+        kind: workload.kind.to_string(),
+        name: workload.name.clone(),
+        namespace: None,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Monitors of the pods, their logs and their rollouts.
 
-use super::{Builder, escape, fault_phases, release_phases::image_injection, watch};
-use crate::{Design, WorkloadKind, release::Release, timetable::WARM_UP_SECONDS};
+use super::{Builder, INSPECTORS, escape, fault_phases, release_phases::image_injection, watch};
+use crate::{Design, WorkloadKind, experiments::Experiment, release::Release, timetable::WARM_UP_SECONDS};
 use soak_api::{
     Duration,
     gitops::Tool,
@@ -134,7 +134,7 @@ impl Builder<'_> {
                 .collect(),
             ..PodLeaksMonitor::default()
         };
-        Monitor { interval, pod_leaks: Some(pods), ..named("pods") }
+        Monitor { interval, pod_leaks: Some(pods), ..named(INSPECTORS) }
     }
 
     /// Returns a monitor for each other container, because the application can be one of them.
@@ -202,6 +202,8 @@ impl Builder<'_> {
             ..PodLogsMonitor::default()
         };
         let monitor = |name, logs| Monitor { pod_logs: Some(logs), ..named(name) };
+        // A program may give up while it starts during an outage.
+        let crash = Vec::from_iter(faults.crash.map(Experiment::name));
         let mut all = match super::criteria::outside(&fault_phases::names(faults)) {
             None => vec![monitor("logs", search(&[&[PANIC], &FATAL, &STACK_TRACES], AlertPolicy::FailCycle))],
             outside => vec![
@@ -209,7 +211,13 @@ impl Builder<'_> {
                     "logs",
                     PodLogsMonitor { outside, ..search(&[&[PANIC], &STACK_TRACES], AlertPolicy::FailCycle) },
                 ),
-                monitor("crashes", search(&[&["^panic:"], &FATAL], AlertPolicy::FailCycle)),
+                monitor(
+                    "crashes",
+                    PodLogsMonitor {
+                        outside: super::criteria::outside(&crash),
+                        ..search(&[&["^panic:"], &FATAL], AlertPolicy::FailCycle)
+                    },
+                ),
             ],
         };
         if !self.design.has_load() {

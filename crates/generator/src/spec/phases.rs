@@ -68,6 +68,8 @@ impl Builder<'_> {
         if !faults.repeated.is_empty() {
             all.extend(self.fault_phases(first, last));
         }
+        all.extend(self.late_faults(last));
+        all.extend(self.fill_pools(last));
         self.add_part(PartKind::Between);
         all.extend(self.replace_pods(last));
         if faults.lifecycle.is_some() && self.design.inspects() {

@@ -56,16 +56,15 @@ fn parts_that_workload_rules_out_are_no_gaps() {
     on_host.pods.template.spec.as_mut().unwrap().host_network = Some(true);
     let budgets = vec![typed(json!({"metadata": {"name": "shop"}, "spec": {"selector": {}, "maxUnavailable": 0}}))];
     for (workload, expected) in [
-        (Workload { services: Vec::new(), ..shop() }, "the load, the network faults, the faults of clients"),
         (on_host, "the network faults"),
         (on_delete, "the restart"),
-        (Workload { budgets, ..shop() }, "the kill"),
+        (Workload { budgets, ..shop() }, "the crash, the kill"),
     ] {
         let Soak { spec, plan, .. } = Soak::new(&workload, &TestOptions::default(), &test()).unwrap();
         let parts: Vec<&str> = plan.left_out.iter().filter(|it| it.does_not_apply).map(|it| &*it.part).collect();
         assert_eq!((&*parts.join(", "), spec.criteria.not_tested), (expected, Vec::new()));
     }
-    let worker = Workload { services: Vec::new(), ..shop() };
+    let worker = Workload { services: Vec::new(), inspection_obstacle: Some("x".into()), ..shop() };
     assert!(plan(&worker, &with_faults("stall", None)).unwrap_err().starts_with("--faults: none of them can run"));
 }
 
@@ -104,7 +103,9 @@ fn each_part_has_steps_of_spec_and_options_that_repeat_it_or_leave_only_it_out()
             if !part.without.is_empty() {
                 let others =
                     plan(&shop(), &TestOptions { faults: part.without.clone(), ..options.clone() }).unwrap().faults;
-                assert_eq!(others, Vec::from_iter(whole.faults.iter().filter(|it| *it != part.kind.name()).cloned()));
+                let is_left_out =
+                    |name: &str| name == part.kind.name() || [name, part.kind.name()] == ["crash", "kill"];
+                assert_eq!(others, Vec::from_iter(whole.faults.iter().filter(|it| !is_left_out(it)).cloned()));
             }
         }
     }

@@ -94,7 +94,7 @@ fn faults_affect_at_most_agreed_number_of_pods() {
         workload.pods.replicas = replicas;
         let soak = plan(&workload, &TestOptions::default()).unwrap();
         assert!(soak.plan.actions.iter().any(|action| action.contains(&format!(" into {expected} pod"))));
-        let steps = soak.spec.phases.iter().flat_map(|phase| &phase.steps);
+        let steps = soak.spec.phases.iter().filter(|phase| phase.name != "crash").flat_map(|phase| &phase.steps);
         let templates: Vec<&Value> = steps.filter_map(|step| Some(&step.body.inject.as_ref()?.template)).collect();
         assert!(templates.len() > 7);
         for template in templates.into_iter().filter(|it| it["podKill"].is_null()) {

@@ -97,7 +97,7 @@ fn options_allow_findings() {
     let limits: Value = checks.map(|it| (it["name"].as_str().unwrap(), it["max"].clone())).collect();
     assert_eq!(limits, json!({"errors": "0.5%", "latency": "750ms", "cpu": null}));
     let text = run.to_string();
-    assert_eq!(text.matches(r#""load":"users","timeout":"3m""#).count(), 11);
+    assert_eq!(text.matches(r#""load":"users","timeout":"3m""#).count(), 13);
     assert!(
         text.contains(r#""forceCollections":false"#) && !text.contains("profileCpu") && !text.contains("pauseLoads")
     );

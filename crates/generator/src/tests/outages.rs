@@ -16,7 +16,7 @@ fn plan(workload: &Workload, faults: &str, duration: Option<&str>) -> Soak {
 /// Returns the templates of the outages.
 fn outages(soak: &Soak) -> Vec<Value> {
     let steps = soak.spec.phases.iter().filter(|phase| phase.name == "outages").flat_map(|phase| &phase.steps);
-    steps.filter_map(|step| Some(step.body.inject.as_ref()?.template.clone())).collect()
+    steps.filter_map(|step| Some(step.body.inject.as_ref()?.template.clone())).step_by(2).collect()
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn outage_lasts_until_slowest_probe_reacts() {
         container.readiness_probe.as_mut().unwrap().period_seconds = Some(1);
         container.liveness_probe = Some(typed(probe));
         let expected = format!("${{has(steps.stall.outputs.dependency1Idle) ? '1m10s' : '{expected}'}}");
-        assert_eq!(outages(&plan(&workload, "all", None))[0]["duration"], expected);
+        assert_eq!(outages(&plan(&workload, "all", None))[0]["recovery"]["minDuration"], expected);
     }
 }
 

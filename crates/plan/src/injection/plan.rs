@@ -317,14 +317,18 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
 fn parse_effect(effect: &FaultEffect) -> Result<SystemState, PlanError> {
     let FaultEffect { object_ref, success_condition, probe, timeout } = effect.clone();
     let timeout = timeout.or(Some(DEFAULT_EFFECT_TIMEOUT));
-    parse_state(&Recovery { load: None, examine: None, object_ref, success_condition, probe, timeout }, "spec.effect")
+    parse_state(&Recovery { object_ref, success_condition, probe, timeout, ..Recovery::default() }, "spec.effect")
 }
 
 fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError> {
-    let Recovery { load, examine, object_ref, success_condition, probe, timeout } = recovery;
+    let Recovery { load, monitor, examine, min_duration, object_ref, success_condition, probe, timeout } = recovery;
     if load.is_some() {
         let problem = "requires an inject step of a run, because only the run sees its load; use probe instead";
         return Err(PlanError::new(format!("{path}.load"), problem));
+    }
+    if monitor.is_some() || min_duration.is_some() {
+        let field = if monitor.is_some() { "monitor" } else { "minDuration" };
+        return Err(PlanError::new(format!("{path}.{field}"), "requires an inject step of a run"));
     }
     if *examine == Some(true) {
         return Err(PlanError::new(format!("{path}.examine"), "requires load, in an inject step of a run"));

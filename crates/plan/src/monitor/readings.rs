@@ -1,14 +1,16 @@
 //! Latest readings of one inspector.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, net::IpAddr, sync::Arc};
 
 use chrono::{DateTime, Utc};
 
 use soak_analysis::load::TimeSpan;
-use soak_api::checkpoint::{CpuProfile, CpuSample, Reading, Resource, SiteChange, Waits};
+use soak_api::checkpoint::{CallSample, CpuProfile, CpuSample, Reading, Resource, ServerCalls, SiteChange, Waits};
 
 /// Maximum number of CPU samples. At the shortest interval, they cover the longest pause of the loads.
 const MAX_CPU_SAMPLES: usize = 128;
+/// Maximum number of samples of the connections.
+const MAX_CALL_SAMPLES: usize = 96;
 /// Maximum number of CPU profiles.
 const MAX_CPU_PROFILES: usize = 4;
 
@@ -18,6 +20,7 @@ pub struct Readings {
     all: VecDeque<Arc<Reading>>,
     bytes: usize,
     cpu: VecDeque<CpuSample>,
+    calls: VecDeque<Arc<CallSample>>,
     cpu_profiles: VecDeque<Arc<(TimeSpan, CpuProfile)>>,
     /// Milliseconds by which the clock of the operator is ahead of that of the node.
     clock_offset: Option<i64>,
@@ -49,6 +52,29 @@ impl Readings {
         self.cpu.extend(is_new.then_some(sample));
         self.cpu.drain(..self.cpu.len().saturating_sub(MAX_CPU_SAMPLES));
         is_new
+    }
+
+    /// Adds a sample of the connections, unless it is older than the latest one.
+    pub fn add_calls(&mut self, sample: CallSample) {
+        if self.calls.back().is_none_or(|latest| latest.until < sample.until) {
+            self.calls.push_back(Arc::new(sample));
+            self.calls.drain(..self.calls.len().saturating_sub(MAX_CALL_SAMPLES));
+        }
+    }
+
+    /// Returns the latest samples of the connections, oldest first.
+    pub fn calls(&self) -> impl DoubleEndedIterator<Item = &CallSample> + Clone {
+        self.calls.iter().map(|sample| &**sample)
+    }
+
+    /// Gives the servers in these samples the names of their Services.
+    pub fn name_servers<'a>(&mut self, find: impl Fn(IpAddr) -> Option<&'a String>) {
+        let lacks_name = |server: &ServerCalls| server.service.is_none() && find(server.address.ip()).is_some();
+        for sample in self.calls.iter_mut().filter(|sample| sample.servers.iter().any(lacks_name)) {
+            for server in &mut Arc::make_mut(sample).servers {
+                server.service = find(server.address.ip()).cloned();
+            }
+        }
     }
 
     /// Adds a CPU profile with its time. Returns false if it is not newer than the latest one.

@@ -23,7 +23,7 @@ pub(super) fn add(collector: &mut Collector<'_>, spec: &Value) {
     for reference in ["effect", "recovery"].into_iter().filter_map(|field| spec[field].get("objectRef")) {
         WATCH_HEALTH.require(collector, &Objects::referenced(reference));
     }
-    if spec["recovery"].get("load").is_some() {
+    if ["load", "monitor"].iter().any(|field| spec["recovery"].get(field).is_some()) {
         WATCH_HEALTH.require(collector, &Objects::of("v1", "Pod").in_namespace(&spec["target"]["namespace"]));
     }
 }

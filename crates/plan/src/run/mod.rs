@@ -22,6 +22,7 @@ use sha2::{Digest, Sha256};
 
 use super::{FailureRules, monitor::MonitorPlan};
 use crate::PlanError;
+use soak_api::findings::ExperimentKind;
 use soak_api::{
     Duration, Retry, SoakRunSpec, Step,
     checkpoint::{MAX_STEPS, SectionKind},
@@ -267,10 +268,17 @@ impl Plan {
     fn with_residue_monitors(mut self) -> Self {
         let names: Vec<_> =
             self.monitors.iter().filter(|it| it.searches_residues()).map(|it| it.name.clone()).collect();
-        let steps = self.phases.iter_mut().flat_map(|phase| &mut phase.steps);
-        steps
-            .filter(|step| step.action.injection().is_some())
-            .for_each(|step| step.residue_monitors.clone_from(&names));
+        for phase in &mut self.phases {
+            // A crash ends the inspector, also for the faults around it, and the pods of a dependency have none.
+            let has_crash = phase.steps.iter().any(|step| step.experiment_kind() == Some(ExperimentKind::Crash));
+            for step in phase.steps.iter_mut().filter(|step| step.action.injection().is_some()) {
+                let is_unseen =
+                    matches!(step.experiment_kind(), Some(ExperimentKind::Crash | ExperimentKind::ReplaceDependency));
+                if !is_unseen && !(has_crash && step.background) {
+                    step.residue_monitors.clone_from(&names);
+                }
+            }
+        }
         self
     }
 

@@ -211,12 +211,11 @@ impl Task<'_> {
             .transpose()
     }
 
-    /// Returns why the cluster refuses the helper that network faults would need. A policy can do that whatever the label of its namespace says.
+    /// Returns why the cluster refuses the helpers on nodes. A policy can do that whatever the label of its namespace says.
     async fn try_helper(&self, workload: &Workload) -> Option<String> {
-        let settings = self.ctx.node_helper.as_ref().filter(|_| workload.network_mode == NetworkMode::Node)?;
+        let settings = self.ctx.node_helper.as_ref()?;
         let node = workload.running_pod()?.node_name.as_deref()?;
-        let message = find_helper_refusal(self.ctx.controller.clusters.operator_cluster(), settings, node).await?;
-        Some(format!("the cluster refuses both containers with NET_ADMIN and the privileged helper ({message})"))
+        find_helper_refusal(self.ctx.controller.clusters.operator_cluster(), settings, node).await
     }
 
     /// Returns the label without which the operator injects no fault. Only a dry run can do without it.
@@ -249,15 +248,24 @@ impl Task<'_> {
             max_percent: limits.max_percent as u64,
         };
         let survey = Survey { client, namespace: self.namespace, reader: Reader::ServiceAccount, limits };
-        let workload = survey.read(&self.test.workload_ref, &self.test.options).await.map_err(|error| match error {
-            SurveyError::NotFound { .. } => not_yet(Reason::NotFound, error.to_string()),
-            SurveyError::Refused(refusal) => self.refuse(&refusal),
-            SurveyError::Api(failure) => failed(failure),
-        })?;
+        let mut workload =
+            survey.read(&self.test.workload_ref, &self.test.options).await.map_err(|error| match error {
+                SurveyError::NotFound { .. } => not_yet(Reason::NotFound, error.to_string()),
+                SurveyError::Refused(refusal) => self.refuse(&refusal),
+                SurveyError::Api(failure) => failed(failure),
+            })?;
         let (description, script) = (self.read_openapi(&survey, &workload).await?, self.read_script(&survey).await?);
-        let network_mode =
-            self.try_helper(&workload).await.map_or_else(|| workload.network_mode.clone(), NetworkMode::Impossible);
-        Ok(Workload { network_mode, description, script, ..workload })
+        if workload.helper_obstacle.is_none()
+            && let Some(message) = self.try_helper(&workload).await
+        {
+            if workload.network_mode == NetworkMode::Node {
+                let reason =
+                    format!("the cluster refuses both containers with NET_ADMIN and the privileged helper ({message})");
+                workload.network_mode = NetworkMode::Impossible(reason);
+            }
+            workload.helper_obstacle = Some(format!("the cluster refuses the privileged helper ({message})"));
+        }
+        Ok(Workload { description, script, ..workload })
     }
 
     async fn read_openapi(&self, survey: &Survey<'_>, workload: &Workload) -> Result<Option<Document>, Obstacle> {

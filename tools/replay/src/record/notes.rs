@@ -51,6 +51,7 @@ pub(super) struct Notes {
     /// UID of the owner of each pod that isn't being deleted.
     owners: BTreeMap<String, Option<String>>,
     unready: BTreeSet<String>,
+    container_starts: Vec<(DateTime<Utc>, String, Option<DateTime<Utc>>)>,
     unready_pods: Vec<(DateTime<Utc>, Vec<String>)>,
 }
 
@@ -76,7 +77,7 @@ impl Notes {
             for restart in &monitor.restarts {
                 let known = self.restarts.entry(monitor.name.clone()).or_default();
                 if !known.iter().any(|it| it.pod == restart.pod && it.at == restart.at) {
-                    known.push(Restart { is_node_busy: false, ..restart.clone() });
+                    known.push(Restart { is_node_busy: false, is_injected: false, ..restart.clone() });
                 }
             }
         }
@@ -99,7 +100,12 @@ impl Notes {
         });
         attempt.end = step.finished_at.map(|at| {
             let failure = Failure { reason: step.reason.clone(), message: step.message.clone(), ..Failure::default() };
-            End { at, failure: (step.state == StepState::Failed).then_some(failure), outputs: step.outputs.clone() }
+            End {
+                at,
+                failure: (step.state == StepState::Failed).then_some(failure),
+                outputs: step.outputs.clone(),
+                experiment: None,
+            }
         });
     }
 
@@ -124,6 +130,14 @@ impl Notes {
             return vec![Log { pod: name, container: container.name.clone(), source: Source::Worker(number) }];
         }
         self.note_readiness(pod, now);
+        let starts = containers
+            .iter()
+            .map(|it| it.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0.to_string().parse().ok());
+        let started_at = starts.collect::<Option<Vec<DateTime<Utc>>>>().and_then(|all| all.into_iter().max());
+        if self.container_starts.iter().rfind(|(_, pod, _)| *pod == name).is_none_or(|(.., known)| *known != started_at)
+        {
+            self.container_starts.push((now, name.clone(), started_at));
+        }
         let mut logs = Vec::new();
         for inspector in spec.ephemeral_containers.iter().flatten().filter(|it| it.name.starts_with(INSPECTOR)) {
             let mut statuses = status.ephemeral_container_statuses.iter().flatten();
@@ -209,7 +223,12 @@ impl Notes {
             attempt.injected_at = status.injected_at;
             attempt.targets = status.journal.iter().map(|entry| entry.target.name.clone()).collect();
             let end = ended_at.zip(injection_result(injection));
-            attempt.end = end.map(|(at, result)| End { at, failure: result.failure, outputs: result.outputs });
+            attempt.end = end.map(|(at, result)| End {
+                at,
+                failure: result.failure,
+                outputs: result.outputs,
+                experiment: result.experiment,
+            });
         }
         // The end of a recovery depends on these times, and so do the readings that are compared.
         for (&worker, ticks) in &mut self.workers {
@@ -236,6 +255,7 @@ impl Notes {
             alerts: self.alerts,
             restarts: self.restarts,
             unready_pods: self.unready_pods,
+            container_starts: self.container_starts,
             live: Some(Verdict::of(&status)),
         })
     }

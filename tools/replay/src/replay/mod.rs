@@ -170,7 +170,12 @@ impl Replay<'_> {
                 if recovery.is_some() {
                     outputs.insert(InjectStep::UNREADY_TARGETS.into(), OutputValue::Integer(unready.try_into()?));
                 }
-                let experiment = soak_api::stored::experiments::from_outputs(&key.step, &outputs);
+                let mut starts = self.recording.container_starts.iter();
+                if let Some((.., Some(at))) = starts.rfind(|(at, pod, _)| *at <= now && attempt.targets.contains(pod)) {
+                    outputs.insert(InjectStep::CONTAINER_STARTED_AT.into(), OutputValue::Text(at.to_rfc3339()));
+                }
+                let experiment =
+                    end.experiment.clone().or_else(|| soak_api::stored::experiments::from_outputs(&key.step, &outputs));
                 let result = StepResult { failure, outputs, experiment, running_at: since, ..StepResult::default() };
                 return Ok(StepObservation::Finished(result));
             }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::Result;
+use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::{
@@ -21,6 +22,8 @@ use crate::{
 
 /// Directory of the recordings that `cargo xtask replay` judges.
 pub const RECORDINGS: &str = "tests/recordings";
+/// Namespace and service account of the helpers on nodes, which crash containers.
+const HELPERS: &str = "bench-helpers";
 const STAGGER: Duration = Duration::from_secs(45);
 /// The most expensive workloads need 0.8 cores with their load, and the containers of faults need more later.
 const IDLE_CORES: f64 = 1.1;
@@ -34,6 +37,9 @@ pub struct Settings {
     /// Use the operator of the released image in `bugs`, `incidents`, `release` and `first-soak`. Its build takes longer, but its loads need less CPU.
     #[arg(long)]
     released: bool,
+    /// Number of requests per second in `bugs` and `incidents`, in place of the default of the test. More soaks then fit on the machine.
+    #[arg(long)]
+    rate: Option<u32>,
     /// Record each soak of `bugs` or `incidents` in tests/recordings, for `cargo xtask replay`.
     #[arg(long)]
     pub record: bool,
@@ -52,7 +58,21 @@ impl Settings {
     pub(super) fn start_operator(self, cluster: &Running, kubectl: &Kubectl, directory: &Path) -> Result<Operator> {
         let image = if self.released { operator_image::released()? } else { operator_image::for_tests()? };
         cluster.load_image(&image)?;
-        Operator::start_binary(&self.operator()?, kubectl, &directory.join("operator.log"), &[operator_image::option()])
+        kubectl.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": HELPERS}}).to_string())?;
+        let metadata = json!({"name": HELPERS, "namespace": HELPERS});
+        kubectl.apply(&json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}).to_string())?;
+        let role = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"});
+        let binding = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": metadata,
+            "roleRef": role, "subjects": [{"kind": "ServiceAccount", "name": HELPERS, "namespace": HELPERS}],
+        });
+        kubectl.apply(&binding.to_string())?;
+        let options = [
+            operator_image::option(),
+            format!("--node-helper-namespace={HELPERS}"),
+            format!("--node-helper-service-account={HELPERS}"),
+        ];
+        Operator::start_binary(&self.operator()?, kubectl, &directory.join("operator.log"), &options)
     }
 }
 
@@ -80,7 +100,7 @@ pub struct Batch<'a> {
     plugin: PathBuf,
     recorder: Option<PathBuf>,
     directory: PathBuf,
-    /// Name of the file with a result. It depends on the programs, so that a result of other code never counts.
+    /// Name of the file with a result. It depends on the programs and the rate, so that a result of other code never counts.
     result_file: String,
 }
 
@@ -96,7 +116,7 @@ impl<'a> Batch<'a> {
             plugin,
             recorder: settings.record.then(|| workspace::binary("soak-replay")).transpose()?,
             directory: workspace::target().join(format!("bench-{name}")),
-            result_file: format!("result-{}.json", hex::encode(&digest[..6])),
+            result_file: format!("result-{}-{}.json", hex::encode(&digest[..6]), settings.rate.unwrap_or(0)),
         })
     }
 
@@ -127,7 +147,8 @@ impl<'a> Batch<'a> {
     }
 
     fn soak<C: Case>(&self, case: &C) -> Result<()> {
-        let (name, options) = case.arguments();
+        let (name, mut options) = case.arguments();
+        options.extend(self.settings.rate.map(|rate| format!("--rate={rate}")));
         let subject = Subject {
             namespace: &format!("{}-{}", self.name, case.name()),
             manifests: &case.manifests()?,

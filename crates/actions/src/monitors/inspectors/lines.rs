@@ -208,7 +208,7 @@ impl Parser {
                 all_series.push(self.clean(series));
                 all_series.sort_by(|one, other| one.resource.cmp(&other.resource));
             }
-            Line::Series(_) => {}
+
             Line::Readings(new) => {
                 let readings = Arc::make_mut(&mut received.readings);
                 readings.compare_clocks(written_at, now);
@@ -218,6 +218,8 @@ impl Parser {
                     self.news.notify_one();
                 }
             }
+            Line::Calls(sample) if sample.is_valid() => Arc::make_mut(&mut received.readings).add_calls(sample),
+            Line::Series(_) | Line::Calls(_) => {}
             Line::Waits(waits) => {
                 let waits = Waits { pod: received.inspection.pod.clone(), ..self.clean_waits(waits) };
                 Arc::make_mut(&mut received.readings).waits = Some(waits);

@@ -65,6 +65,7 @@ impl Peers {
             rename(&mut site.name, &mut site.peer);
         }
         let readings = Arc::make_mut(&mut received.readings);
+        readings.name_servers(name_of);
         readings.change_peers(|change| rename(&mut change.site, &mut change.peer));
         for group in readings.waits.iter_mut().flat_map(|waits| &mut waits.connections) {
             rename(&mut group.name, &mut group.peer);
@@ -76,7 +77,8 @@ fn addresses_in(Received { inspection, readings, .. }: &Received) -> impl Iterat
     let of_sites = inspection.all_series.iter().flat_map(|it| &it.sites).filter_map(|site| site.peer);
     let of_changes = readings.all().flat_map(|it| &it.changes).filter_map(|change| change.peer);
     let of_waits = readings.waits.iter().flat_map(|it| &it.connections).filter_map(|group| group.peer);
-    of_sites.chain(of_waits).chain(of_changes)
+    let servers = readings.calls().rev().flat_map(|it| &it.servers).filter(|server| server.service.is_none());
+    of_sites.chain(of_waits).chain(of_changes).chain(servers.map(|server| server.address.ip()))
 }
 
 async fn find_name(

@@ -130,11 +130,11 @@ impl Inputs {
 
     fn writes(&mut self, http: &HttpLoad) -> Option<Writes> {
         let load::Writes { requests, per_minute, limit } = http.writes.clone()?;
-        let convert = |load::WriteRequest { name, url, body, read_path, list_path, delete }| {
+        let convert = |load::WriteRequest { name, url, body, read_path, list_path, until, delete }| {
             let method = if url.contains(TOKEN) { "PUT" } else { "POST" }.into();
             let request =
                 Request { name, method, url, headers: self.headers(http.headers.iter()), body, ..Request::default() };
-            Write { request, read_path, list_path, deletes: delete.unwrap_or(true) }
+            Write { request, read_path, list_path, until, deletes: delete.unwrap_or(true) }
         };
         Some(Writes {
             requests: requests.into_iter().map(convert).collect(),

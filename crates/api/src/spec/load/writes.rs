@@ -38,6 +38,9 @@ pub struct WriteRequest {
     /// Path of the list in which duplicates show.
     #[schemars(length(min = 1, max = 2048))]
     pub list_path: Option<String>,
+    /// Text that the read must contain in the end, such as `"status":"done"`. It makes each write a job. Whitespace doesn't count.
+    #[schemars(length(min = 1, max = 256))]
+    pub until: Option<String>,
     /// Whether a `DELETE` of `readPath` removes the item afterward. Defaults to true.
     pub delete: Option<bool>,
 }

@@ -52,6 +52,10 @@ impl InjectStep {
     pub const PEERS: &str = "peers";
     /// Name of the output with the number of dead connections on which the targets have waited until the end of the fault.
     pub const HUNG_CONNECTIONS: &str = "hungConnections";
+    /// Output that is true if the requests use the dependency of an examined outage, and have succeeded without it.
+    pub const OPTIONAL: &str = "optionalDependency";
+    /// Name of the output with the latest start of a container of the targets of a crash. It is missing unless all of them run.
+    pub const CONTAINER_STARTED_AT: &str = "containerStartedAt";
     /// Name of the output with the time from the start to the end of the fault.
     pub const ACTIVE_SECONDS: &str = "activeSeconds";
     /// Name of the output with the number of faults that an entry with an `interval` has injected.

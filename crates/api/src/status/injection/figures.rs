@@ -59,6 +59,9 @@ pub struct PeerTraffic {
     pub peer: String,
     /// Name of its Service or pod with the port, if that is in the namespace of the target.
     pub name: Option<String>,
+    /// Whether the address is that of a pod.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_pod: bool,
     /// Number of open connections.
     pub connections: u32,
     /// Percentage of the tenths of a second that had a packet.

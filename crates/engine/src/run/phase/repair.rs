@@ -31,7 +31,11 @@ pub(super) fn find_skipped(plan: &PhasePlan, phase: &PhaseStatus) -> Vec<usize> 
         let is_open = fault.experiment().diagnosis == Some(Diagnosis::Open);
         // The end of dead connections cures any client, and on a full node a pause frees the CPU of a starved dependency.
         let is_dead = plan.steps[index].load_recovery.as_ref().is_some_and(LoadRecovery::lasts_until_recovery);
-        let pause_proves_nothing = is_dead || fault.experiment().recovery.is_node_full;
+        // A pause of the load says nothing about a queue worker either.
+        let is_of_worker =
+            fault.experiment().recovery.symptom_kinds.last().is_some_and(|kind| kind == Symptom::NO_WORK);
+        let has_load = plan.steps[index].load_recovery.as_ref().is_some_and(|recovery| recovery.load.is_some());
+        let pause_proves_nothing = is_dead || is_of_worker || !has_load || fault.experiment().recovery.is_node_full;
         skipped.extend((!is_open || pause_proves_nothing).then_some(index + 1));
         skipped.extend((pause.state != StepState::Succeeded).then_some(index + 2));
         skipped.extend((!is_open).then_some(index + 3));

@@ -136,6 +136,7 @@ fn merge(earlier: ExperimentResult, mut new: ExperimentResult) -> ExperimentResu
         mix_ups: MixUps::sum(new.effect.mix_ups.iter().chain(&earlier.effect.mix_ups)),
         unready_at: new.effect.unready_at,
         outage: new.effect.outage.or(earlier.effect.outage),
+        hang: new.effect.hang.or(earlier.effect.hang),
     };
     if new.dependencies.is_empty() {
         new.dependencies = earlier.dependencies;

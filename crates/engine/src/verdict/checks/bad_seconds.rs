@@ -138,6 +138,7 @@ pub(super) fn excuse(
     let phases = seconds.balances.iter().filter(|(_, balance)| is_explained || **balance > 0);
     evidence.excused_phases = phases.map(|(phase, _)| phase.clone()).collect();
     evidence.disturbance.clone_from(&seconds.disturbance);
+    evidence.is_node_full = !is_explained && 2 * (seconds.on_full_node + seconds.starved) > seconds.all;
     if is_explained {
         let [excused, all] = [count_excused(&seconds, context), seconds.all].map(soak_findings::words::count);
         let cause = seconds.disturbance.as_deref().unwrap_or("the node was overloaded");

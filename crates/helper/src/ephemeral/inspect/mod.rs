@@ -4,6 +4,7 @@
 //!
 //! This folder may use the processes of the target.
 
+mod calls;
 mod changes;
 mod connection;
 mod cpu;
@@ -87,6 +88,7 @@ struct Inspector {
     schedule: Schedule,
     trackers: Trackers,
     meter: cpu::Meter,
+    calls: calls::CallMeter,
     program: Option<Program>,
     lifecycle: Option<lifecycle::Watch>,
     /// Whether the program is too young for a signal, and may still be a start script.
@@ -124,6 +126,7 @@ impl Inspector {
             config,
             trackers,
             meter: cpu::Meter::default(),
+            calls: calls::CallMeter::default(),
             program: None,
             is_starting: true,
         }
@@ -150,6 +153,9 @@ impl Inspector {
             self.count(age, &processes).await;
             self.meter.add_elapsed(&processes);
             let cpu = self.meter.take();
+            if let Some(sample) = self.calls.take() {
+                print(Line::Calls(sample));
+            }
             let has_collected = self.collect(started, &processes).await;
             self.print_sample(cpu);
             self.print_readings();

@@ -6,7 +6,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use soak_api::{
-    checkpoint::{CpuProfile, CpuSample, Reading, Resource, ResourceSeries, Runtime, Waits},
+    checkpoint::{CallSample, CpuProfile, CpuSample, Reading, Resource, ResourceSeries, Runtime, Waits},
     findings::Lifecycle,
     spec::monitor::Gauges,
 };
@@ -115,6 +115,8 @@ pub enum Line {
     Series(ResourceSeries),
     /// Resources whose sites were just measured.
     Readings(Vec<Reading>),
+    /// Connections to the dependencies since the previous sample.
+    Calls(CallSample),
     /// Largest groups of sockets and stacks. It replaces all earlier ones.
     Waits(Waits),
     /// All measurements of the start, of idle connections and of files. It replaces all earlier ones.
@@ -165,7 +167,11 @@ impl Line {
             }
             Self::CpuProfile { profile, .. } => profile.functions.pop().is_some(),
             Self::Waits(waits) => waits.stacks.pop().is_some(),
-            Self::Sample { .. } | Self::Lifecycle(_) | Self::Collection { .. } | Self::Signal { .. } => false,
+            Self::Sample { .. }
+            | Self::Lifecycle(_)
+            | Self::Calls(_)
+            | Self::Collection { .. }
+            | Self::Signal { .. } => false,
         }
     }
 }

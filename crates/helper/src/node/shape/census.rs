@@ -49,6 +49,7 @@ impl Census {
         let describe = |(address, server): (SocketAddr, Server)| PeerTraffic {
             peer: address.to_string(),
             name: None,
+            is_pod: false,
             connections: server.connections,
             busy_percent: u32::try_from(server.slots.len()).unwrap_or(SLOTS) * 100 / SLOTS,
         };

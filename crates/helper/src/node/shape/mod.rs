@@ -37,7 +37,7 @@ pub(crate) use queue::Capacity;
 /// Time that the rules need after the end of a fault, to reset its dead connections.
 const RESET_TIME: TimeDelta = TimeDelta::seconds(2);
 /// Variable in which the kubelet passes the address of the Kubernetes API to each container.
-const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
+pub(crate) const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
 
 /// Way in which TCP connections break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -132,8 +132,8 @@ fn terminal_and_reports_have_dependencies_and_warnings() {
         lines[12..16],
         [
             "",
-            "  Dependency   Connections per pod   While it is down                    Recovery",
-            "  db:5432      up to 25              requests succeed; memory +2 MiB/s   2 s",
+            "  Dependency   Connections per pod   While it is down                    Recovery   While it hangs",
+            "  db:5432      up to 25              requests succeed; memory +2 MiB/s   2 s        not tested alone",
             "",
         ]
     );

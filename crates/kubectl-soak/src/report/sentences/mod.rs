@@ -65,7 +65,7 @@ pub(super) fn add(report: &mut Report, run: &RunRecords) {
 }
 
 /// Returns the rows of the table of dependencies.
-pub(crate) fn dependencies(run: &RunRecords) -> Vec<[String; 4]> {
+pub(crate) fn dependencies(run: &RunRecords) -> Vec<[String; 5]> {
     soak_findings::dependencies::rows(&summary(run), &run.sections().collect::<Vec<_>>())
 }
 

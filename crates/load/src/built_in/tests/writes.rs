@@ -51,6 +51,10 @@ fn serve(mut stream: &TcpStream, items: &Items, writes: &Mutex<usize>, create: C
 
 /// Sends twelve writes. Returns the sum of their ticks, and the IDs of the items that remain.
 fn write(create: Create) -> (WriteTick, Vec<usize>) {
+    write_until(None, create)
+}
+
+fn write_until(until: Option<&str>, create: Create) -> (WriteTick, Vec<usize>) {
     let (listener, items) = (TcpListener::bind("127.0.0.1:0").unwrap(), Items::default());
     items.lock().unwrap().insert(1, "someone else's".into());
     let (url, shared, writes) =
@@ -68,7 +72,13 @@ fn write(create: Create) -> (WriteTick, Vec<usize>) {
         body: r#"{"name": "{token}"}"#.into(),
         ..Request::default()
     };
-    let kind = Kind { request, read_path: "/items/{id}".into(), list_path: Some("/items".into()), deletes: true };
+    let kind = Kind {
+        request,
+        read_path: "/items/{id}".into(),
+        list_path: Some("/items".into()),
+        until: until.map(Into::into),
+        deletes: true,
+    };
     let writes = Writes {
         requests: vec![kind],
         interval: Duration::from_millis(20),
@@ -127,6 +137,21 @@ fn write_that_is_gone_later_has_vanished() {
         store(items, number, body)
     });
     assert_eq!(count(&sum, Fate::Vanished) + count(&sum, Fate::Lost), 1);
+}
+
+#[test]
+fn job_that_later_ones_overtake_is_lost() {
+    let (sum, rest) = write_until(Some(r#""status":"done""#), |items, number, _| {
+        let status = if [6, 12].contains(&number) { "queued" } else { "done" };
+        store(items, number, format!(r#"{{"status": "{status}"}}"#))
+    });
+    assert_eq!((count(&sum, Fate::Lost), count(&sum, Fate::Kept), count(&sum, Fate::Delayed)), (1, 10, 0));
+    assert_eq!(rest.len(), 13, "an item without a token can be someone else's");
+}
+
+#[test]
+fn jobs_that_never_finish_are_untested() {
+    assert_eq!(write_until(Some("done"), store).0.untested, Some(Untested::Unreadable));
 }
 
 #[test]

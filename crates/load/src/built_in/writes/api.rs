@@ -84,6 +84,11 @@ impl Api {
         Ok(Self { write: write.clone(), load, pool: find_pool(&request.origin)?, request, recorder: recorder.clone() })
     }
 
+    /// Returns whether each write is a job, which a read only finds when it has finished.
+    pub(super) const fn has_jobs(&self) -> bool {
+        self.write.until.is_some()
+    }
+
     pub(super) fn report(&self, change: impl FnOnce(&mut WriteTick)) {
         self.recorder.update(|tick| change(tick.writes.entry(self.request.name.clone()).or_default()));
     }
@@ -122,8 +127,17 @@ impl Api {
             return Reading::Unknown;
         };
         let found = tokens.find(&text);
+        let is_own = found.contains(&number);
         match status {
-            StatusCode::OK if found.contains(&number) => Reading::Found { is_alone: found.len() == 1 },
+            // The status of a job needn't repeat its input.
+            StatusCode::OK if let Some(until) = &self.write.until => {
+                if (is_own || found.is_empty()) && without_whitespace(&text).contains(&without_whitespace(until)) {
+                    Reading::Found { is_alone: found.len() == 1 }
+                } else {
+                    Reading::Missing
+                }
+            }
+            StatusCode::OK if is_own => Reading::Found { is_alone: found.len() == 1 },
             StatusCode::OK if is_whole => Reading::Missing,
             StatusCode::NOT_FOUND | StatusCode::GONE => Reading::Missing,
             _ => Reading::Unknown,
@@ -176,4 +190,8 @@ impl Api {
         let late = |_| Failure::new(cause::TIMEOUT, format!("no response within {:?}", self.load.timeout));
         timeout(self.load.timeout, exchange).await.map_err(late)?
     }
+}
+
+fn without_whitespace(text: &str) -> String {
+    text.split_whitespace().collect()
 }

@@ -54,14 +54,15 @@ async fn try_sources(api: &Api, shared: &Shared, probes: &[Sent], pause: Duratio
     let replies: Vec<_> = probes.iter().filter_map(|probe| Some((probe.number, probe.reply.as_ref()?))).collect();
     let sources = IdSource::find_all(&replies.first()?.1.json());
     let mut proved = vec![BTreeSet::new(); sources.len()];
-    for _ in 0..ROUNDS {
+    for _ in 0..if api.has_jobs() { PAUSES } else { ROUNDS } {
         for (source, proved) in sources.iter().zip(&mut proved) {
             for &(number, reply) in &replies {
                 let Some(id) = source.read(&shared.tokens.get(number), reply.location.as_deref(), &reply.json()) else {
                     continue;
                 };
                 if !proved.contains(&id)
-                    && api.read(&id, number, &shared.tokens).await == (Reading::Found { is_alone: true })
+                    && let Reading::Found { is_alone } = api.read(&id, number, &shared.tokens).await
+                    && (is_alone || api.has_jobs())
                 {
                     proved.insert(id);
                 }

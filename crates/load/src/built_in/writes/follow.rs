@@ -1,6 +1,10 @@
 //! Life of one write: it is sent, read at once, read again when it is old or the load ends, and deleted.
 
-use std::{collections::BTreeSet, rc::Rc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    rc::Rc,
+    time::{Duration, Instant},
+};
 
 use http::StatusCode;
 use tokio::time::{sleep, timeout};
@@ -42,11 +46,13 @@ impl Writer {
         let (is_acknowledged, is_promised) =
             (reply.is_some(), reply.is_some_and(|reply| reply.status != StatusCode::ACCEPTED));
         let sent = Sent { reply: None, ..sent };
-        let fate = if let Some(id) = &id {
-            self.audit(&sent, id, is_promised).await
-        } else {
-            self.grow_old(&sent).await;
-            None
+        let fate = match &id {
+            Some(id) if self.api.has_jobs() => self.await_job(&sent, id).await,
+            Some(id) => self.audit(&sent, id, is_promised).await,
+            None => {
+                self.grow_old(&sent).await;
+                None
+            }
         };
         let items = self.listed.borrow_mut().remove(&number).unwrap_or_default();
         let listed = u8::try_from(items.len()).ok().filter(|count| *count > 0).map(Fate::Listed);
@@ -58,6 +64,7 @@ impl Writer {
             self.delete(other, number).await;
         }
         let is_gone = match (&id, fate) {
+            (_, Some(Fate::Lost) | None) if self.api.has_jobs() => false,
             (_, Some(Fate::Lost | Fate::Vanished)) => true,
             (Some(id), _) => self.delete(id, number).await,
             (None, _) => false,
@@ -95,6 +102,17 @@ impl Writer {
             }
         }
         Some(Fate::Vanished)
+    }
+
+    /// Returns whether an acknowledged job finishes, or `None` if the load ends too early to tell.
+    async fn await_job(&self, sent: &Sent, id: &str) -> Option<Fate> {
+        self.backlog.borrow_mut().add(sent.number, Instant::now());
+        if !self.await_item(sent, id).await? {
+            return self.backlog.borrow_mut().give_up(sent.number).then_some(Fate::Lost);
+        }
+        self.backlog.borrow_mut().finish(sent.number, Instant::now());
+        self.api.report(|tick| tick.finished_job = tick.finished_job.max(Some(sent.at)));
+        Some(Fate::Kept)
     }
 
     /// Reads a write until it appears. Returns `false` if it is lost, and `None` if the load ends too early to tell.

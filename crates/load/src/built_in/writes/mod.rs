@@ -4,6 +4,7 @@
 //! write to its end. A scan of the list of the items finds their duplicates.
 
 mod api;
+mod backlog;
 mod discovery;
 mod follow;
 
@@ -11,7 +12,7 @@ use std::{
     cell::{Cell, RefCell},
     collections::BTreeMap,
     rc::Rc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use tokio::{
@@ -63,6 +64,7 @@ struct Writer {
     listed: RefCell<BTreeMap<u32, Vec<Item>>>,
     /// Number of writes that have been missing for a while.
     missing: Cell<u32>,
+    backlog: RefCell<backlog::Backlog>,
     /// Set when the list was read for the last time.
     finish: SetOnce<()>,
 }
@@ -108,6 +110,7 @@ async fn run(api: Api, shared: Rc<Shared>, active: Rc<Cell<u32>>) {
         ids,
         listed: RefCell::default(),
         missing: Cell::new(0),
+        backlog: RefCell::default(),
         finish: SetOnce::new(),
     });
     writer.api.report(|tick| tick.missing = Some(0));
@@ -119,7 +122,9 @@ async fn run(api: Api, shared: Rc<Shared>, active: Rc<Cell<u32>>) {
         loop {
             sleep(shared.settings.interval * active.get()).await;
             while tasks.try_join_next().is_some() {}
-            if let Some(number) = shared.take_number() {
+            if writer.backlog.borrow_mut().has_room(Instant::now(), shared.settings.audit_age)
+                && let Some(number) = shared.take_number()
+            {
                 tasks.spawn_local(writer.clone().follow(number, None));
             }
         }

@@ -113,10 +113,15 @@ fn check_writes(Writes { requests, per_minute, limit: _ }: &Writes, path: &str) 
     ])
     .map_err(at(path))?;
     let is_path = |text: &str| text.starts_with('/') && !text.contains(char::is_whitespace);
-    requests.iter().enumerate().try_for_each(|(index, WriteRequest { url, body, read_path, list_path, .. })| {
+    requests.iter().enumerate().try_for_each(|(index, WriteRequest { url, body, read_path, list_path, until, .. })| {
         first_problem([
             (!has_scheme(url), "url", URL),
-            (!body.contains(TOKEN), "body", "must contain {token}, which stands for the unique string of each write"),
+            (until.as_ref().is_some_and(|text| text.trim().is_empty()), "until", "must not be blank"),
+            (
+                !body.contains(TOKEN) && until.is_none(),
+                "body",
+                "must contain {token}, which stands for the unique string of each write",
+            ),
             (
                 !is_path(read_path) || !read_path.contains(ID),
                 "readPath",

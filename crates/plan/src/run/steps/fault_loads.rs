@@ -14,20 +14,29 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(90);
 /// Time for which dead connections outlast the timeout, so that the run can judge its last seconds.
 const JUDGMENT_SECONDS: u64 = 60;
 
-/// Load for whose recovery a step waits.
+/// Recovery for which a step waits, because only the run can judge it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadRecovery {
-    pub load: String,
+    /// Load that must be healthy.
+    pub load: Option<String>,
+    /// Monitor whose pods must have their usual traffic.
+    pub monitor: Option<String>,
     pub timeout: Duration,
     pub kind: Option<ExperimentKind>,
     /// Whether the run also examines what the service does during the fault.
     pub is_examined: bool,
+    /// Time after which the run can end an outage. It can have expressions.
+    pub min_duration: Option<String>,
 }
 
 impl LoadRecovery {
-    /// Returns what `recovery.load` in the template of a step asks for. `path` is that of the template.
+    /// Returns what `recovery` in the template of a step asks for. `path` is that of the template.
     pub(super) fn parse(template: &Value, path: &str) -> Result<Option<Self>, PlanError> {
-        let Some(load) = template["recovery"]["load"].as_str() else { return Ok(None) };
+        let [load, monitor, min_duration] =
+            ["load", "monitor", "minDuration"].map(|field| template["recovery"][field].as_str().map(str::to_owned));
+        if load.is_none() && monitor.is_none() {
+            return Ok(None);
+        }
         let timeout = Option::<Duration>::deserialize(&template["recovery"]["timeout"]).map_err(|_| {
             PlanError::new(
                 format!("{path}.recovery.timeout"),
@@ -35,18 +44,31 @@ impl LoadRecovery {
             )
         })?;
         let (kind, is_examined) = (ExperimentKind::of(template), template["recovery"]["examine"] == true);
-        if is_examined && !matches!(kind, Some(ExperimentKind::Outage | ExperimentKind::DeadConnections)) {
-            return Err(PlanError::new(
-                format!("{path}.recovery.examine"),
-                "requires network.connections: Reset or Dead",
-            ));
+        let can_be_examined = matches!(
+            kind,
+            Some(
+                ExperimentKind::Outage
+                    | ExperimentKind::Hang
+                    | ExperimentKind::DeadConnections
+                    | ExperimentKind::ReplaceDependency
+            )
+        );
+        if is_examined && !can_be_examined {
+            return Err(PlanError::new(format!("{path}.recovery.examine"), "requires network.connections or podKill"));
         }
-        Ok(Some(Self { load: load.into(), timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), kind, is_examined }))
+        if min_duration.is_some() && kind != Some(ExperimentKind::Outage) {
+            let problem = "requires examine, and network.connections: Reset";
+            return Err(PlanError::new(format!("{path}.recovery.minDuration"), problem));
+        }
+        if min_duration.as_ref().is_some_and(|text| !text.contains("${") && text.parse::<Duration>().is_err()) {
+            return Err(PlanError::new(format!("{path}.recovery.minDuration"), "must be a duration such as 30s"));
+        }
+        Ok(Some(Self { load, monitor, timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), kind, is_examined, min_duration }))
     }
 
-    /// Returns whether the fault is the outage of a dependency, during which the run examines the service.
+    /// Returns whether the fault cuts off one dependency, while the run examines the service.
     pub const fn is_outage(&self) -> bool {
-        matches!(self.kind, Some(ExperimentKind::Outage))
+        matches!(self.kind, Some(ExperimentKind::Outage | ExperimentKind::Hang))
     }
 
     /// Returns whether the load must recover while the fault lasts.
@@ -64,8 +86,7 @@ impl LoadRecovery {
         let Ok(Some(this)) = Self::parse(template, "") else { return };
         let Some(spec) = template.as_object_mut() else { return };
         let Some(recovery) = spec.get_mut("recovery").and_then(Value::as_object_mut) else { return };
-        recovery.remove("load");
-        recovery.remove("examine");
+        recovery.retain(|field, _| !["load", "monitor", "examine", "minDuration"].contains(&field.as_str()));
         if recovery.keys().all(|field| field == "timeout") {
             spec.remove("recovery");
         }
@@ -105,17 +126,24 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
     let mut of_fault: Option<LoadRecovery> = None;
     for step in phases.flat_map(|phase| &mut phase.steps) {
         if step.repair == Some(RepairRole::Trial) {
-            step.trial_load = of_fault.as_ref().map(|recovery| recovery.load.clone());
+            step.trial_load = of_fault.as_ref().and_then(|recovery| recovery.load.clone());
         }
         let Some(mut template) = step.action.injection().cloned() else { continue };
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
         if step.repair == Some(RepairRole::Replacement) {
-            step.load_recovery = of_fault.take().map(|it| LoadRecovery { kind: None, is_examined: false, ..it });
+            step.load_recovery =
+                of_fault.take().map(|it| LoadRecovery { kind: None, is_examined: false, min_duration: None, ..it });
         }
         of_fault.clone_from(&step.load_recovery);
-        if let Some(recovery) = &step.load_recovery {
-            find(&recovery.load, format!("{path}.recovery.load"))?;
+        if let Some(load) = step.load_recovery.as_ref().and_then(|recovery| recovery.load.as_ref()) {
+            find(load, format!("{path}.recovery.load"))?;
+        }
+        if let Some(name) = step.load_recovery.as_ref().and_then(|recovery| recovery.monitor.as_ref())
+            && !plan.monitors.iter().any(|monitor| monitor.name == *name && monitor.finds_leaks())
+        {
+            let problem = format!("the run has no podLeaks monitor {name}");
+            return Err(PlanError::new(format!("{path}.recovery.monitor"), problem));
         }
         for name in clients_faults(&mut template).into_iter().filter_map(|fault| fault["load"].as_str()) {
             step.client_loads.push(find(name, format!("{path}.clients.load"))?);
@@ -139,7 +167,7 @@ impl Plan {
     /// Returns whether a step waits for the recovery of a load.
     pub fn awaits_recovery_of(&self, load: &str) -> bool {
         let mut steps = self.setup.iter().chain(&self.phases).chain(&self.cleanup).flat_map(|phase| &phase.steps);
-        steps.any(|step| step.load_recovery.as_ref().is_some_and(|it| it.load == load))
+        steps.any(|step| step.load_recovery.as_ref().is_some_and(|it| it.load.as_deref() == Some(load)))
     }
 
     /// Returns whether a monitor notices what others change.

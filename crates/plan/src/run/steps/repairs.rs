@@ -6,9 +6,10 @@ use super::{StepGroup, StepPlan, step::parse_step};
 use crate::{PlanError, run::references::KnownNames};
 use soak_api::{
     Duration, Reason, StepBody,
+    findings::ExperimentKind,
     spec::{
         phase::Repair,
-        step::{InjectStep, SleepStep, WaitStep},
+        step::{InjectStep, ResourceRef, SleepStep, WaitStep},
     },
 };
 
@@ -92,13 +93,20 @@ fn list_steps(fault: &StepPlan, repair: &Repair) -> Vec<(&'static str, RepairRol
 
 /// Returns the template of the replacement for that of a fault, or `None` if the fault waits for no load or selects no pods.
 fn replacement(fault: &Value, repair: &Repair) -> Option<Value> {
-    let (load, target) = (fault["recovery"].get("load")?, &fault["target"]);
+    let (own, mut target) = (&fault["recovery"], fault["target"].clone());
+    own.get("load").or(own.get("monitor"))?;
+    if ExperimentKind::of(fault) == Some(ExperimentKind::ReplaceDependency) {
+        let ResourceRef { kind, name, .. } = &repair.replace_pods_of;
+        target = json!({"selector": {}, "owner": {"kind": kind, "name": name}, "percent": 100});
+    }
     target.get("selector").or(target.get("owner"))?;
     if target.get("kind").is_some_and(|kind| kind != "Pod") {
         return None;
     }
-    let recovery = json!({
-        "load": load, "objectRef": repair.replace_pods_of, "successCondition": IS_READY, "timeout": TIMEOUT,
+    let mut recovery = json!({ "objectRef": repair.replace_pods_of, "successCondition": IS_READY, "timeout": TIMEOUT,
     });
+    for (field, name) in ["load", "monitor"].into_iter().filter_map(|field| Some((field, own.get(field)?))) {
+        recovery[field] = name.clone();
+    }
     Some(json!({"target": target, "podKill": {"oneByOne": true}, "recovery": recovery}))
 }

@@ -36,7 +36,11 @@ pub(super) fn build(pair: &Pair, variant: Variant) -> Result<Vec<PathBuf>> {
     let spec = base(&pair.image(variant), program.as_deref())?.tree(&app, "app", &[])?.working_directory("/app");
     let mut images = vec![image::build(&spec)?];
     for server in pair.setting("NEEDS").split_whitespace() {
-        let (version, program) = if server == "postgresql" { ("17", "postgres") } else { ("8", server) };
+        let (version, program) = match server {
+            "postgresql" => ("17", "postgres"),
+            "rabbitmq-server" => ("4", server),
+            _ => ("8", server),
+        };
         let program = tools::install_from_conda(server, version, program)?;
         images.push(image::build(&base(&format!("localhost/{server}:1"), Some(&program))?)?);
     }
@@ -52,6 +56,10 @@ fn install(runtime: Runtime, packages: &[&str], app: &Path) -> Result<Option<Pat
         Ok(())
     };
     match runtime {
+        Runtime::Conda => {
+            let name = packages.first().context("the variant names no package")?;
+            Ok(Some(tools::install_from_conda(name, "1", name)?))
+        }
         Runtime::Go => {
             // The module in the repository has the fixed versions, whose requirements would raise those of the broken ones.
             _ = fs::remove_file(app.join("go.sum"));

@@ -49,6 +49,8 @@ impl Variant {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Runtime {
+    /// A program of conda-forge, which the only package names.
+    Conda,
     Go,
     Java,
     Node,
@@ -91,11 +93,12 @@ impl Pair {
         let lines = text.lines().filter_map(|line| line.split_once('='));
         let settings: BTreeMap<_, _> = lines.map(|(key, value)| (key.to_owned(), unquote(value).to_owned())).collect();
         let runtime = match settings.get("RUNTIME").map(String::as_str) {
+            Some("conda") => Runtime::Conda,
             Some("go") => Runtime::Go,
             Some("java") => Runtime::Java,
             Some("node") => Runtime::Node,
             Some("python") => Runtime::Python,
-            _ => bail!("RUNTIME must be go, java, node or python"),
+            _ => bail!("RUNTIME must be conda, go, java, node or python"),
         };
         let pattern = |key: &str| settings.get(key).map(|pattern| Regex::new(pattern)).transpose();
         let (finds, fix) = (pattern("FINDS")?, pattern("FIX")?);

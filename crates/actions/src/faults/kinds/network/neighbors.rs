@@ -119,6 +119,12 @@ impl Neighbors {
         own.into_iter().flat_map(|pod| &pod.addresses).chain(services)
     }
 
+    /// Returns whether a peer has the address of a pod.
+    pub(super) fn is_pod(&self, peer: &str) -> bool {
+        let (address, _) = split_peer(peer);
+        self.pods.iter().any(|pod| pod.addresses.contains(&address))
+    }
+
     /// Replaces the address of a peer with the name of its Service, or else with that of its pod.
     pub(super) fn name(&self, peer: &str) -> Option<String> {
         let (address, port) = split_peer(peer);

@@ -75,6 +75,7 @@ async fn explain(
             figures.peers.iter().map(|it| neighbors.name(it).unwrap_or_else(|| it.clone())).collect();
         figures.peers = names.into_iter().collect();
         for traffic in &mut figures.traffic {
+            traffic.is_pod = neighbors.is_pod(&traffic.peer);
             traffic.name = neighbors.name(&traffic.peer).map(|name| text::tail(&name, MAX_NAME_BYTES).to_owned());
         }
     }

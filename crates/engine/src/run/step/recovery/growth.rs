@@ -16,6 +16,46 @@ const MIN_RISE: f64 = 2_097_152.0;
 /// Share of the average rate that the rise between any two of them must have.
 const STEADY: f64 = 0.25;
 
+/// Rise over these readings in bytes for which an outage continues. Freed memory of earlier faults can hide the start of a growth.
+const SUSPICIOUS_RISE: f64 = 1_048_576.0;
+/// Rise since the start of the outage in bytes that no usual queue holds, and the share of the memory limit at which it ends in any case.
+const CERTAIN_RISE: f64 = 67_108_864.0;
+const MAX_USED: f64 = 0.5;
+
+/// Returns whether a longer outage is safe, and can still tell a queue with a limit from one without. Its targets aren't known yet.
+pub(super) fn is_open(from: DateTime<Utc>, context: &Context<'_>) -> bool {
+    let all = context.observations.monitors.values().flat_map(|monitor| &monitor.inspections.readings);
+    let containers = all.filter(|container| !container.have_ended);
+    let is_near_limit = |ContainerReadings { inspection, readings, .. }: &ContainerReadings| {
+        let limit = inspection.series(&Resource::Memory).and_then(|memory| memory.limit);
+        limit
+            .zip(readings.of(&Resource::Memory).next_back())
+            .is_some_and(|(limit, used)| used.total >= MAX_USED * limit)
+    };
+    let is_rising = |container: &ContainerReadings| {
+        let during = find_readings(container, from, context.now);
+        let Some(([first, .., last], start)) = during.last_chunk::<READINGS>().zip(during.first()) else {
+            return false;
+        };
+        last.total - first.total >= SUSPICIOUS_RISE && last.total - start.total < CERTAIN_RISE
+    };
+    !containers.clone().any(is_near_limit) && containers.into_iter().any(is_rising)
+}
+
+/// Returns the readings of the live heap in a time, or else those of the memory.
+fn find_readings(
+    ContainerReadings { inspection, readings, .. }: &ContainerReadings,
+    from: DateTime<Utc>,
+    until: DateTime<Utc>,
+) -> Vec<&Reading> {
+    // The memory of a runtime with a lazy garbage collector also grows with garbage.
+    let has_heap =
+        readings.of(&Resource::Heap).next().is_some() || !matches!(inspection.runtime, Runtime::Go | Runtime::Other);
+    let resource = if has_heap { Resource::Heap } else { Resource::Memory };
+    let time = readings.node_time(from)..=readings.node_time(until);
+    readings.of(&resource).filter(|reading| time.contains(&reading.at)).collect()
+}
+
 /// Returns the growth if each inspected target has one.
 pub(super) fn find(
     targets: &[&str],
@@ -29,20 +69,11 @@ pub(super) fn find(
     all.into_iter().min_by(|one, other| one.bytes_per_second.total_cmp(&other.bytes_per_second))
 }
 
-fn find_in(
-    ContainerReadings { inspection, readings, .. }: &ContainerReadings,
-    from: DateTime<Utc>,
-    until: DateTime<Utc>,
-) -> Option<OutageGrowth> {
-    // The memory of a runtime with a lazy garbage collector also grows with garbage.
-    let has_heap =
-        readings.of(&Resource::Heap).next().is_some() || !matches!(inspection.runtime, Runtime::Go | Runtime::Other);
-    let resource = if has_heap { Resource::Heap } else { Resource::Memory };
-    let time = readings.node_time(from)..=readings.node_time(until);
-    let during: Vec<&Reading> = readings.of(&resource).filter(|reading| time.contains(&reading.at)).collect();
+fn find_in(container: &ContainerReadings, from: DateTime<Utc>, until: DateTime<Utc>) -> Option<OutageGrowth> {
+    let (ContainerReadings { inspection, readings, .. }, during) = (container, find_readings(container, from, until));
     let bytes_per_second = steady_rate(during.last_chunk::<READINGS>()?)?;
     let limit = inspection.series(&Resource::Memory).and_then(|memory| memory.limit);
-    let used = readings.of(&Resource::Memory).rfind(|reading| reading.at <= *time.end());
+    let used = readings.of(&Resource::Memory).rfind(|reading| reading.at <= readings.node_time(until));
     let remaining = limit.zip(used).map(|(limit, used)| (limit - used.total).max(0.0) / bytes_per_second);
     let seconds_to_limit = remaining.map(|seconds| seconds + (until - from).as_seconds_f64());
     Some(OutageGrowth { bytes_per_second, limit, seconds_to_limit })

@@ -1,0 +1,110 @@
+//! Finds busy connections that no pod has opened again, although the load is normal. A pool that has only shrunk keeps its traffic.
+
+use chrono::{DateTime, TimeDelta, Utc};
+
+use super::{Window, count, fault_steps, running, share_of_work, usual};
+use crate::Context;
+use soak_api::{
+    RunState,
+    checkpoint::{UsualCalls, UsualTraffic},
+    findings::{ExperimentKind, LostConnections},
+};
+use soak_plan::{Plan, monitor::MonitorObservation};
+
+/// Time after the last fault in which a client can still wait before it connects again.
+const PATIENCE: TimeDelta = TimeDelta::seconds(60);
+/// Time whose samples prove a loss, and that whose samples make the run wait for such a proof.
+const PROOF_TIME: TimeDelta = TimeDelta::seconds(35);
+const SUSPICION_TIME: TimeDelta = TimeDelta::seconds(12);
+/// Time by which the ticks of a load that sends can be late.
+const TICK_DELAY: TimeDelta = TimeDelta::seconds(10);
+/// Maximum number of losses that the status keeps.
+const MAX_LOSSES: usize = 4;
+
+/// Returns the number of dependencies whose connections are missing now.
+pub(crate) fn count_suspects(monitor: &str, status: &RunState, observation: Option<&MonitorObservation>) -> usize {
+    let Some((usual, observation)) = usual::find(status, monitor).zip(observation) else { return 0 };
+    let Some(now) = observation.read_at else { return 0 };
+    usual
+        .dependencies
+        .keys()
+        .filter(|name| find_remaining(name, usual, observation, now - SUSPICION_TIME).is_some())
+        .count()
+}
+
+/// Stores the losses that have lasted for a minute without faults, and withdraws those whose connections have returned.
+pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
+    let (now, from) = (context.now, context.now - PROOF_TIME);
+    let is_calm = fault_steps(status).all(|(_, step)| step.finished_at.is_some_and(|end| end + PATIENCE <= now));
+    let has_normal_loads = status.loads.iter().all(|load| {
+        load.health.as_ref().is_some_and(|health| {
+            health.healthy_since.is_some_and(|since| since <= from.timestamp_millis())
+                && health.judged_until >= (now - TICK_DELAY).timestamp_millis()
+        })
+    });
+    let mut all = status.incidents.as_ref().map_or_default(|incidents| incidents.lost_connections.clone());
+    for monitor in &plan.monitors {
+        let Some((usual, observation)) =
+            usual::find(status, &monitor.name).zip(context.observations.monitors.get(&monitor.name))
+        else {
+            continue;
+        };
+        all.retain(|loss| !has_returned(loss, observation, from));
+        for (name, traffic) in usual.dependencies.iter().filter(|_| is_calm && has_normal_loads) {
+            if all.len() < MAX_LOSSES && all.iter().all(|known| known.dependency != *name) {
+                let after = find_remaining(name, usual, observation, from);
+                all.extend(after.and_then(|after| describe(name, *traffic, after, observation, status)));
+            }
+        }
+    }
+    if !all.is_empty() || status.incidents.is_some() {
+        status.incidents.get_or_insert_default().lost_connections = all;
+    }
+}
+
+/// Returns the largest number of busy connections since a time, if each pod lacks both some of them and their traffic.
+fn find_remaining(
+    dependency: &str,
+    usual: &UsualCalls,
+    observation: &MonitorObservation,
+    from: DateTime<Utc>,
+) -> Option<u32> {
+    let (traffic, share) =
+        (*usual.dependencies.get(dependency).filter(|_| usual.is_final)?, share_of_work(usual, observation));
+    let remaining = running(observation).map(|container| {
+        let window = Window::new(container, from, DateTime::<Utc>::MAX_UTC)?;
+        let busy = window.most(dependency, |it| it.busy);
+        (busy < traffic.busy && !window.has_traffic(dependency, traffic, share)).then_some(busy)
+    });
+    remaining.collect::<Option<Vec<u32>>>()?.into_iter().max()
+}
+
+fn has_returned(loss: &LostConnections, observation: &MonitorObservation, from: DateTime<Utc>) -> bool {
+    let container = running(observation).find(|container| container.inspection.id == loss.inspection);
+    let window = container.and_then(|container| Window::new(container, from, DateTime::<Utc>::MAX_UTC));
+    window.is_some_and(|window| window.most(&loss.dependency, |it| it.busy) >= loss.before)
+}
+
+/// Returns a loss, if a fault of the network was active when the connections ended.
+fn describe(
+    dependency: &str,
+    usual: UsualTraffic,
+    after: u32,
+    observation: &MonitorObservation,
+    status: &RunState,
+) -> Option<LostConnections> {
+    let container = running(observation).next()?;
+    let last = container.readings.calls().rfind(|sample| count(sample, dependency).busy >= usual.busy)?;
+    let since = DateTime::from_timestamp_millis(container.readings.operator_time(last.from))?;
+    let mut faults =
+        fault_steps(status).filter(|(_, step)| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
+    let (phase, step) = faults.find(|(_, step)| step.finished_at >= Some(since))?;
+    Some(LostConnections {
+        dependency: dependency.into(),
+        before: usual.busy,
+        after,
+        fault: format!("{phase}/{}", step.name),
+        since,
+        inspection: container.inspection.id.clone(),
+    })
+}
