@@ -22,7 +22,7 @@ spec:
       body: "{}"
       successCondition: response.json.leader == response.json.header.member_id
     count: 1                                     # or percent: 50
-    order: Random                                # or Oldest
+    order: Random                                # or Oldest, or Newest
     groupBy: Zone                                # the targets are in one random zone, or on one Node
   onNoTarget: Wait
   alternatives:                                  # or a single fault, such as podKill: {}
@@ -37,7 +37,9 @@ spec:
     objectRef: {apiVersion: apps/v1, kind: StatefulSet, name: etcd, namespace: shop}
     successCondition: ready(object)
     # load: shop                                 # only in a run
-    # examine: true                              # only together with load
+    # monitor: pods                              # only in a run
+    # examine: true                              # only together with load or monitor
+    # minDuration: 30s                           # only for an examined Reset
     timeout: 2m
   dryRun: false
   abort: false

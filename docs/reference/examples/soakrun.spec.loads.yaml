@@ -38,6 +38,7 @@ loads:
         limit: 5000
         requests:
           - {name: note, url: "https://shop/notes", body: '{"text": "{token}"}', readPath: "/notes/{id}", listPath: /notes, delete: true}
+          - {name: job, url: "https://shop/jobs", body: '{"text": "{token}"}', readPath: "/jobs/{id}", until: '"status":"done"'}
       protocol: HTTP2
       timeout: 2s
       maxInFlight: 200

@@ -4,16 +4,19 @@ test:
   container: shop
   duration: 1h
   faults: [all, -burst]
+  replaceDependency: {kind: StatefulSet, name: redis}
   # newImage: example.com/shop:1.43              # compares this release with the current one
   # accept: ["GET /items: [].price"]
 
   # The load
+  via: service/api                               # only if the load goes to another workload
   port: http
   rate: 100
   paths: ["/items/{id}"]
   parameters: [{name: id, value: 1..100}]
   write: POST /notes
   body: '{"text": "{token}"}'
+  until: '"status":"done"'                       # only if each write is a job
   openapi:
     path: /openapi.json
     # configMapKeyRef: {name: shop-api, key: openapi.json}
