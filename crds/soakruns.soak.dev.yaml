@@ -10238,7 +10238,7 @@ spec:
                     nullable: true
                     type: string
                   duration:
-                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
+                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 12m.
                     maxLength: 32
                     nullable: true
                     type: string

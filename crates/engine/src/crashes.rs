@@ -10,6 +10,8 @@ use soak_api::{
 
 /// Exit code of a container after `SIGKILL`.
 const KILLED: i32 = 137;
+/// Time in which a killed container has ended.
+const KILL_TIME: TimeDelta = TimeDelta::seconds(15);
 /// Time by which the clock of a node can be behind. The kubelet also reports whole seconds.
 pub(crate) const CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(3);
 /// Time after an outage in which a program can still give up because of it.
@@ -46,11 +48,15 @@ pub(crate) fn is_injected(restart: &Restart, known: &[Restart], context: &Contex
         if restart.at < from || crash.finished_at.is_some_and(|end| end < at) {
             return false;
         }
-        let Some(kill) = known.iter().find(|it| it.is_injected && it.at >= from) else {
-            return restart.exit_code == KILLED && restart.cause != RestartCause::MemoryLimit;
-        };
-        let is_in_outage = |outage| find_end(outage).is_none_or(|end| at <= end + AFTERMATH);
-        kill.pod == restart.pod && find_outage(crash, context).is_some_and(is_in_outage)
+        if !known.iter().any(|it| it.is_injected && it.pod == restart.pod && it.at >= from) {
+            // The step knows its targets only later.
+            let is_timely = crash.fault().is_none_or(|fault| restart.at <= fault.injected_at + KILL_TIME);
+            return is_timely
+                && restart.exit_code == KILLED
+                && restart.killed_at.is_none()
+                && restart.cause != RestartCause::MemoryLimit;
+        }
+        find_outage(crash, context).is_some_and(|outage| find_end(outage).is_none_or(|end| at <= end + AFTERMATH))
     })
 }
 

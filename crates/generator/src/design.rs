@@ -183,7 +183,11 @@ impl<'a> Design<'a> {
             let problem = format!(
                 "new pods pull {image} again, so the test would deploy whatever that tag names now, for good; give the image a version or a digest, or agree with "
             );
-            let others = self.selection.without(ExperimentKind::Restart.name()).without(ExperimentKind::Kill.name());
+            let mut others =
+                self.selection.without(ExperimentKind::Restart.name()).without(ExperimentKind::Kill.name());
+            if others.names(ExperimentKind::Crash) {
+                others = others.without(ExperimentKind::Crash.name());
+            }
             let alternative = if self.release.is_some() {
                 Advice::default()
             } else {
@@ -212,6 +216,13 @@ impl<'a> Design<'a> {
             "must name another workload than the one under test".into()
         } else if dependency.replicas() == 0 {
             format!("{} {} has no pods", dependency.kind, dependency.name).into()
+        } else if dependency.replicas() > dependency.max_targets {
+            format!(
+                "the operator lets one fault affect only {} of its {} pods",
+                dependency.max_targets,
+                dependency.replicas()
+            )
+            .into()
         } else if let Some(image) = dependency.moving_image()
             && !self.options.allow_moving_tags
         {

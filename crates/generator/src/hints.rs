@@ -342,6 +342,7 @@ impl Design<'_> {
                 let Outages { count, seconds } = self.times.outages;
                 actions
                     .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s, {IDLE_OUTAGE_SECONDS} s if it is idle, and up to {MAX_OUTAGE_SECONDS} s while the memory grows"));
+                actions.push("lets each of them hang alone if the requests do without it".into());
             }
         }
         if let Some(dependency) = &workload.dependency {

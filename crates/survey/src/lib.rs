@@ -62,6 +62,14 @@ pub struct Limits {
     pub max_percent: u64,
 }
 
+impl Limits {
+    /// Returns the number of the pods of a workload that one fault can affect.
+    fn count_targets(self, workload: &Workload) -> u64 {
+        let by_share = if self.max_percent < 100 { workload.replicas() * self.max_percent / 100 } else { u64::MAX };
+        self.max_targets.min(by_share).max(1)
+    }
+}
+
 /// Identity with which the survey reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
@@ -103,14 +111,14 @@ impl Survey<'_> {
         workload.network_mode = self.find_network_mode(&workload, pod.as_ref()).await;
         workload.helper_obstacle = self.find_helper_obstacle().await;
         if let Some(dependency) = &options.replace_dependency {
-            workload.dependency = Some(self.read_workload(dependency).await?.into());
+            let dependency = self.read_workload(dependency).await?;
+            workload.dependency =
+                Some(Workload { max_targets: self.limits.count_targets(&dependency), ..dependency }.into());
         }
         workload.running_spec = pod.and_then(|pod| pod.spec);
         // A webhook adds the proxy, so the template seldom has it.
         workload.proxy = workload.running_pod().and_then(mesh::proxy).map(str::to_owned);
-        let Limits { max_targets, max_percent, .. } = self.limits;
-        let by_share = if max_percent < 100 { workload.replicas() * max_percent / 100 } else { max_targets };
-        workload.max_targets = max_targets.min(by_share).max(1);
+        workload.max_targets = self.limits.count_targets(&workload);
         Ok(workload)
     }
 

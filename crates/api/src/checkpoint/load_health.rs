@@ -69,6 +69,9 @@ pub struct SecondCounts {
     /// Whether a script has waited in vain for any response.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_unanswered: bool,
+    /// Whether a job has finished.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_finished_job: bool,
 }
 
 /// Requests of all workers in one second.

@@ -90,7 +90,7 @@ pub struct ScriptSource {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema, clap::Args)]
 #[serde(rename_all = "camelCase")]
 pub struct TestOptions {
-    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 10m.
+    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 12m.
     #[arg(long)]
     pub duration: Option<Duration>,
     /// Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, crash, restart, kill and lifecycle,

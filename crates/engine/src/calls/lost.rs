@@ -12,7 +12,7 @@ use soak_api::{
 use soak_plan::{Plan, monitor::MonitorObservation};
 
 /// Time after the last fault in which a client can still wait before it connects again.
-const PATIENCE: TimeDelta = TimeDelta::seconds(60);
+const BACK_OFF_TIME: TimeDelta = TimeDelta::seconds(60);
 /// Time whose samples prove a loss, and that whose samples make the run wait for such a proof.
 const PROOF_TIME: TimeDelta = TimeDelta::seconds(35);
 const SUSPICION_TIME: TimeDelta = TimeDelta::seconds(12);
@@ -35,7 +35,7 @@ pub(crate) fn count_suspects(monitor: &str, status: &RunState, observation: Opti
 /// Stores the losses that have lasted for a minute without faults, and withdraws those whose connections have returned.
 pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let (now, from) = (context.now, context.now - PROOF_TIME);
-    let is_calm = fault_steps(status).all(|(_, step)| step.finished_at.is_some_and(|end| end + PATIENCE <= now));
+    let is_calm = fault_steps(status).all(|(_, step)| step.finished_at.is_some_and(|end| end + BACK_OFF_TIME <= now));
     let has_normal_loads = status.loads.iter().all(|load| {
         load.health.as_ref().is_some_and(|health| {
             health.healthy_since.is_some_and(|since| since <= from.timestamp_millis())

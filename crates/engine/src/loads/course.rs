@@ -30,6 +30,7 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64)
     second.timed_out = second.timed_out.saturating_add(tally.causes.get(cause::TIMEOUT).copied().unwrap_or(0));
     second.cause = most_frequent_cause(tally).or(second.cause.take());
     second.was_unanswered |= tick.unanswered > 0;
+    second.has_finished_job |= tick.writes.values().any(|writes| writes.finished_job.is_some());
     let majority = if tally.failures > tally.successes() { &tally.failed } else { &tally.succeeded };
     let median = majority.quantile(0.5).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let median = median.and_then(|median| u64::try_from(median.as_micros()).ok()).unwrap_or(0);
@@ -73,11 +74,17 @@ pub(crate) fn find_effect(health: &LoadHealth, from: DateTime<Utc>, until: DateT
     if median > latency_limit(health) { RequestEffect::Slow { seconds: median } } else { RequestEffect::Succeed }
 }
 
+/// Returns whether a job has finished in a time.
+pub(crate) fn has_finished_job(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> bool {
+    within(health, from, until).iter().any(|second| second.has_finished_job)
+}
+
 /// Returns whether more than a few requests of a time have timed out.
 pub(crate) fn has_many_timeouts(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> bool {
     let seconds = within(health, from, until);
     let sum = |count: fn(&SecondCounts) -> u64| seconds.iter().map(|second| count(second) as f64).sum::<f64>();
-    sum(|it| it.timed_out) > EXTRA_FAILURES * sum(|it| it.due.max(it.ended))
+    sum(|it| it.timed_out)
+        > (health.normal.failure_rate().unwrap_or(0.0) + EXTRA_FAILURES) * sum(|it| it.due.max(it.ended))
 }
 
 /// Returns the cause of most failures in the second of a time that had most of them.

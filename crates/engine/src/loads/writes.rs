@@ -19,6 +19,8 @@ use soak_api::{
 
 /// Time before a fault in which a write can still be on its way, and after it in which the service can still suffer.
 const REACH: i64 = 10_000;
+/// Time for which a job can wait in a queue worker before a fault loses it.
+const JOB_REACH: i64 = 60_000;
 /// Number of disturbances that are kept. They cover the ten minutes for which a worker looks for a write.
 const MAX_DISTURBANCES: usize = 40;
 /// Maximum length of a title in bytes.
@@ -142,9 +144,9 @@ fn add_audit(results: &mut WriteResults, Audit { at, fate }: Audit, now: i64, di
             count(&mut results.wiped, Some(replacement));
             results.wiped_seconds = Some(results.wiped_seconds.map_or(seconds, |known| known.min(seconds)));
         }
-        // A job can wait in a worker long before the fault that loses it.
         Fate::Lost if results.is_job => {
-            count(&mut results.lost, nearest.or(disturbances.iter().find(|it| at <= it.time.last)))
+            let next = disturbances.iter().find(|it| at <= it.time.last && it.time.first - at <= JOB_REACH);
+            count(&mut results.lost, nearest.or(next));
         }
         Fate::Lost if nearest.is_some() => count(&mut results.lost, nearest),
         Fate::Vanished | Fate::Lost => results.expired += 1,

@@ -373,8 +373,10 @@ impl<'a> Table<'a> {
         let kind = PartKind::Experiment(ExperimentKind::Crash);
         self.problem(kind).or_else(|| {
             self.time_of(kind)?;
-            let crashes =
-                self.steps(kind).into_iter().filter(|step| step.experiment().kind == Some(ExperimentKind::Crash));
+            let steps = self.steps(kind);
+            let crashes = steps.iter().copied().filter(|step| step.experiment().kind == Some(ExperimentKind::Crash));
+            let outages =
+                steps.iter().filter(|step| step.experiment().kind.is_some_and(ExperimentKind::is_of_network)).count();
             let describe = |step: &StepRecord| {
                 let ExperimentResult { effect, recovery, .. } = step.experiment();
                 let time = whole_seconds(recovery.seconds?);
@@ -386,7 +388,9 @@ impl<'a> Table<'a> {
                 })
             };
             Some(match crashes.map(describe).collect::<Option<Vec<String>>>() {
-                Some(times) if !times.is_empty() => row(kind, Mark::Ok, format!("recovered {}", times.join(", and "))),
+                Some(times) if times.len() > outages => {
+                    row(kind, Mark::Ok, format!("recovered {}", times.join(", and ")))
+                }
                 _ if self.findings.iter().any(|it| it.kind == FindingKind::NoRecovery)
                     && self.has_failed_step(kind) =>
                 {

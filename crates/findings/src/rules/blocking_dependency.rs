@@ -1,18 +1,12 @@
-//! Warning: requests do without a dependency that refuses them, but time out while it hangs.
+//! Warning: requests time out while a dependency hangs. A test only lets it hang if they have done without it during its outage.
 
 use super::Claim;
 use crate::Run;
 use soak_api::findings::{FaultResult, RequestEffect};
 
-pub(super) fn check(run: &Run<'_>, result: &FaultResult) -> Option<Claim> {
+pub(super) fn check(_: &Run<'_>, result: &FaultResult) -> Option<Claim> {
     let name = &result.dependency.as_ref()?.name;
-    let outage = run
-        .incidents
-        .faults
-        .iter()
-        .find(|it| it.outage.is_some() && it.dependency.as_ref().is_some_and(|it| it.name == *name))?;
-    // A response that has lost its data doesn't show that the dependency is optional.
-    if result.hang != Some(RequestEffect::Hang) || crate::dependencies::has_empty_responses(run, outage) {
+    if result.hang != Some(RequestEffect::Hang) {
         return None;
     }
     Some(Claim {

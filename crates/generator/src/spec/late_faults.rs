@@ -74,7 +74,8 @@ impl Builder<'_> {
         let outputs = format!("steps.{}.outputs", scout.name());
         let network = self.one_dependency(ConnectionFault::Reset, &outputs, 1);
         let template = json!({"target": one_pod(TargetOrder::Oldest), "network": network, "duration": CUT_TIME});
-        let mut cut = Step { background: true, ..steps::inject(CUT, template) };
+        let ready_condition = Some("object.?status.?phase.orValue('') == 'Injected'".into());
+        let mut cut = Step { background: true, ready_condition, ..steps::inject(CUT, template) };
         cut.body.when = Some(format!(
             "steps.{}.state == 'Succeeded' && has({outputs}.{})",
             fault.name(),

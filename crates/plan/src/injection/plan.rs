@@ -331,7 +331,7 @@ fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError
         return Err(PlanError::new(format!("{path}.{field}"), "requires an inject step of a run"));
     }
     if *examine == Some(true) {
-        return Err(PlanError::new(format!("{path}.examine"), "requires load, in an inject step of a run"));
+        return Err(PlanError::new(format!("{path}.examine"), "requires load or monitor, in an inject step of a run"));
     }
     let object_condition = match (object_ref, success_condition) {
         (Some(object_ref), Some(condition)) => {

@@ -57,6 +57,8 @@ pub async fn run(Options { kubeconfig, namespace, output }: &Options) -> Result<
     let mut notes = Notes::default();
     while let Some(event) = events.next().await {
         match event {
+            // The command plans its test with a dry run first.
+            Event::Run(run) if run.spec.dry_run => {}
             Event::Run(run) if run.status.as_ref().is_some_and(|status| status.phase.is_final()) => {
                 return notes.finish(*run)?.write(output);
             }

@@ -27,6 +27,9 @@ const HELPERS: &str = "bench-helpers";
 const STAGGER: Duration = Duration::from_secs(45);
 /// The most expensive workloads need 0.8 cores with their load, and the containers of faults need more later.
 const IDLE_CORES: f64 = 1.1;
+/// The same for soaks with a low rate.
+const LIGHT_STAGGER: Duration = Duration::from_secs(25);
+const LIGHT_IDLE_CORES: f64 = 0.5;
 
 /// Options of the benchmarks with generated soaks.
 #[derive(Clone, Copy, clap::Args)]
@@ -47,6 +50,9 @@ pub struct Settings {
 
 impl Settings {
     pub(super) const fn pace(self) -> Pace {
+        if self.rate.is_some() {
+            return Pace { at_once: self.at_once, stagger: LIGHT_STAGGER, idle_cores: LIGHT_IDLE_CORES };
+        }
         Pace { at_once: self.at_once, stagger: STAGGER, idle_cores: IDLE_CORES }
     }
 

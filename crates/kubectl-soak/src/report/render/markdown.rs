@@ -117,7 +117,7 @@ fn add_dependencies(out: &mut String, run: &RunRecords) {
     if rows.is_empty() {
         return;
     }
-    add_line(out, format_args!("| {} |\n| --- | --- | --- | --- |", TITLES.join(" | ")));
+    add_line(out, format_args!("| {} |\n| --- | --- | --- | --- | --- |", TITLES.join(" | ")));
     for row in rows.iter().take(MAX_ROWS) {
         add_line(out, format_args!("| {} |", row.each_ref().map(|cell| escape(cell)).join(" | ")));
     }

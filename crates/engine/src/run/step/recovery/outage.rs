@@ -58,12 +58,13 @@ fn find_effect(
     until: DateTime<Utc>,
 ) -> RequestEffect {
     match (course::find_effect(health, from, until), health.jobs) {
-        (RequestEffect::Succeed | RequestEffect::Unknown, Some(jobs)) => {
-            let middle = from.timestamp_millis().midpoint(until.timestamp_millis());
-            // The latest jobs can have finished right after the outage.
-            let has_finished =
-                jobs.finished > middle && jobs.acknowledged - jobs.finished < NOTICE_TIME.num_milliseconds();
-            if has_finished { RequestEffect::JobsFinish } else { RequestEffect::JobsWait }
+        (RequestEffect::Succeed | RequestEffect::Unknown, Some(_)) => {
+            // The jobs that have started before the outage can still finish in its first half.
+            if course::has_finished_job(health, from + (until - from) / 2, until) {
+                RequestEffect::JobsFinish
+            } else {
+                RequestEffect::JobsWait
+            }
         }
         (RequestEffect::Succeed | RequestEffect::Unknown, None) if recovery.monitor.is_some() => RequestEffect::NoJobs,
         (requests, _) => requests,
