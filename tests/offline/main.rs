@@ -5,6 +5,7 @@ mod chart;
 mod dashboards;
 mod format_1;
 mod gitops;
+mod pull_request;
 mod reference;
 mod releases;
 mod upgrade;

@@ -47,7 +47,12 @@ pub fn files() -> Result<()> {
 
 /// Lints the workflows for GitHub, and checks the dependencies against `deny.toml`.
 pub fn workflows_and_dependencies() -> Result<()> {
-    let workflows = [".github/workflows/release.yaml", ".github/workflows/test.yaml", "integrations/ci/github.yaml"];
+    let workflows = [
+        ".github/workflows/release.yaml",
+        ".github/workflows/test.yaml",
+        "integrations/ci/github.yaml",
+        "integrations/ci/pull-request.yaml",
+    ];
     workspace::run(&tools::conda("actionlint", "1.7.12")?, &workflows, &[])?;
     let checks = ["--log-level=error", "check", "bans", "licenses", "sources"];
     workspace::run(&tools::conda("cargo-deny", "0.19.0")?, &checks, &[])
