@@ -10414,6 +10414,119 @@ spec:
                   noSignals:
                     description: Whether the inspector sends no signal to a JVM or Node.js, whose heap it then can't measure.
                     type: boolean
+                  oauth2:
+                    description: Client credentials with which the load gets and renews its token.
+                    nullable: true
+                    properties:
+                      audience:
+                        description: Audience of the token, which some servers require.
+                        maxLength: 2048
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      clientId:
+                        description: ID of the client.
+                        maxLength: 1024
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      clientIdFrom:
+                        description: Secret or ConfigMap with the ID of the client.
+                        nullable: true
+                        properties:
+                          configMapKeyRef:
+                            description: Key of a ConfigMap.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the data of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          secretKeyRef:
+                            description: Key of a Secret.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the data of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                        type: object
+                      clientSecretFrom:
+                        description: Secret with the secret of the client.
+                        properties:
+                          configMapKeyRef:
+                            description: Key of a ConfigMap.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the data of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          secretKeyRef:
+                            description: Key of a Secret.
+                            nullable: true
+                            properties:
+                              key:
+                                description: Key in the data of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                        type: object
+                      scopes:
+                        description: Scopes of the token.
+                        items:
+                          maxLength: 1024
+                          type: string
+                        maxItems: 32
+                        type: array
+                      tokenUrl:
+                        description: URL of the token endpoint.
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                    required:
+                    - clientSecretFrom
+                    - tokenUrl
+                    type: object
                   openapi:
                     description: OpenAPI spec whose operations the load sends, with at most 1 MiB. It can have the version 2.0, 3.0, 3.1 or 3.2, as JSON or YAML.
                     nullable: true
@@ -10491,9 +10604,9 @@ spec:
                     nullable: true
                     properties:
                       apiVersion:
-                        description: API version of the workload, which can only be `apps/v1`.
+                        description: 'API version of the workload: `apps/v1` or `argoproj.io/v1alpha1`. Defaults to that of the kind.'
                         nullable: true
-                        pattern: ^apps/v1$
+                        pattern: ^(apps/v1|argoproj.io/v1alpha1)$
                         type: string
                       kind:
                         description: Kind of the workload.
@@ -10501,6 +10614,7 @@ spec:
                         - Deployment
                         - StatefulSet
                         - DaemonSet
+                        - Rollout
                         type: string
                       name:
                         description: Name of the workload.
@@ -10569,9 +10683,9 @@ spec:
                     description: Workload to test, in the namespace of the run.
                     properties:
                       apiVersion:
-                        description: API version of the workload, which can only be `apps/v1`.
+                        description: 'API version of the workload: `apps/v1` or `argoproj.io/v1alpha1`. Defaults to that of the kind.'
                         nullable: true
-                        pattern: ^apps/v1$
+                        pattern: ^(apps/v1|argoproj.io/v1alpha1)$
                         type: string
                       kind:
                         description: Kind of the workload.
@@ -10579,6 +10693,7 @@ spec:
                         - Deployment
                         - StatefulSet
                         - DaemonSet
+                        - Rollout
                         type: string
                       name:
                         description: Name of the workload.
@@ -11116,6 +11231,11 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                  settings:
+                    additionalProperties:
+                      type: string
+                    description: Probes, hooks and limits of the workload, and the options of the test. A history names their changes.
+                    type: object
                   suspects:
                     additionalProperties:
                       items:
@@ -11127,9 +11247,9 @@ spec:
                     description: Workload that is tested.
                     properties:
                       apiVersion:
-                        description: API version of the workload, which can only be `apps/v1`.
+                        description: 'API version of the workload: `apps/v1` or `argoproj.io/v1alpha1`. Defaults to that of the kind.'
                         nullable: true
-                        pattern: ^apps/v1$
+                        pattern: ^(apps/v1|argoproj.io/v1alpha1)$
                         type: string
                       kind:
                         description: Kind of the workload.
@@ -11137,6 +11257,7 @@ spec:
                         - Deployment
                         - StatefulSet
                         - DaemonSet
+                        - Rollout
                         type: string
                       name:
                         description: Name of the workload.

@@ -70,6 +70,34 @@ spec:
                 maximum: 200.0
                 minimum: 0.0
                 type: integer
+              night:
+                description: Limits and message of each night. Requires `workloadSelector`.
+                nullable: true
+                properties:
+                  deadline:
+                    description: Time after the scheduled one at which the night ends and aborts its active tests, such as `10h`. At the latest, it ends at the next scheduled time.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
+                  link:
+                    description: URL at the end of the message, such as that of the site of `kubectl soak history`.
+                    maxLength: 512
+                    nullable: true
+                    pattern: ^https?://\S+$
+                    type: string
+                  notifyOnlyChanges:
+                    description: Whether the message is sent only if a result differs from that of the previous night.
+                    type: boolean
+                  parallelism:
+                    description: Number of workloads that are tested at the same time, from 1 to 32. Defaults to 1.
+                    maximum: 32.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                type: object
               rememberedRuns:
                 default: 400
                 description: Number of finished runs in the history, from 0 to 1,000. Defaults to 400. The history has the verdict, checks, metrics, parameters and images of each run, also after the run is deleted.
@@ -140,6 +168,46 @@ spec:
                 minLength: 1
                 nullable: true
                 type: string
+              workloadSelector:
+                description: Labels of the workloads that each scheduled time tests, which is called a night. `{}` selects all. `runTemplate.spec.test` then has no `workloadRef`, and the annotation `soak.dev/test` of a workload overrides its fields.
+                properties:
+                  matchExpressions:
+                    description: Requirements that the labels of the objects must meet.
+                    items:
+                      properties:
+                        key:
+                          description: Key of the label.
+                          maxLength: 1024
+                          type: string
+                        operator:
+                          description: How the label is compared with the values.
+                          enum:
+                          - In
+                          - NotIn
+                          - Exists
+                          - DoesNotExist
+                          type: string
+                        values:
+                          description: Values for `In` and `NotIn`.
+                          items:
+                            maxLength: 1024
+                            type: string
+                          maxItems: 32
+                          type: array
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    maxItems: 32
+                    type: array
+                  matchLabels:
+                    additionalProperties:
+                      maxLength: 1024
+                      type: string
+                    description: Labels that the objects must have.
+                    maxProperties: 32
+                    type: object
+                type: object
             required:
             - runTemplate
             - schedule
@@ -329,6 +397,151 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              night:
+                description: Current or latest night of a schedule with `workloadSelector`.
+                nullable: true
+                properties:
+                  earlierNights:
+                    description: Start times of the 13 nights before this one, oldest first.
+                    items:
+                      format: date-time
+                      type: string
+                    maxItems: 13
+                    type: array
+                  finishedAt:
+                    description: Time from which each workload has its result.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  id:
+                    description: End of the names of its runs.
+                    type: string
+                  ignoresSuspension:
+                    description: Whether a user has triggered the night while the schedule was suspended.
+                    type: boolean
+                  isNotified:
+                    description: Whether its message was sent, or isn't needed.
+                    type: boolean
+                  scheduledAt:
+                    description: Scheduled time. Unset if a user has triggered the night.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  startedAt:
+                    description: Time at which the workloads were selected.
+                    format: date-time
+                    type: string
+                  workloads:
+                    default: []
+                    description: Workloads that the selector matches, in the order of their turns.
+                    items:
+                      description: Result of one workload.
+                      properties:
+                        earlierStates:
+                          description: States in the earlier nights, oldest first. Empty for a new workload.
+                          items:
+                            description: State of a workload in a night.
+                            enum:
+                            - Waiting
+                            - Starting
+                            - Running
+                            - Succeeded
+                            - Failed
+                            - NotTested
+                            - NotReached
+                            - LeftOut
+                            type: string
+                          maxItems: 13
+                          type: array
+                        errors:
+                          description: Up to 4 errors that are not fixed yet.
+                          items:
+                            description: Error that is not fixed yet.
+                            properties:
+                              id:
+                                description: ID of the finding.
+                                type: string
+                              since:
+                                description: Start of the night that has found it.
+                                format: date-time
+                                type: string
+                            required:
+                            - id
+                            - since
+                            type: object
+                          maxItems: 4
+                          type: array
+                        fixed:
+                          description: IDs of the errors that this night has found to be fixed.
+                          items:
+                            type: string
+                          maxItems: 4
+                          type: array
+                        hasLeftFault:
+                          description: Whether its test couldn't revert a fault.
+                          type: boolean
+                        lastStartedAt:
+                          description: Time at which its latest test started, in any night.
+                          format: date-time
+                          nullable: true
+                          type: string
+                        message:
+                          description: First new error or else the first error, with its fix, or the reason why the workload has no verdict.
+                          type: string
+                        state:
+                          description: 'State in this night: `Waiting`, `Starting`, `Running`, `Succeeded`, `Failed`, `NotTested`, `NotReached` or `LeftOut`.'
+                          enum:
+                          - Waiting
+                          - Starting
+                          - Running
+                          - Succeeded
+                          - Failed
+                          - NotTested
+                          - NotReached
+                          - LeftOut
+                          type: string
+                        warnings:
+                          description: IDs of up to 4 warnings of its latest verdict.
+                          items:
+                            type: string
+                          maxItems: 4
+                          type: array
+                        workloadRef:
+                          description: Workload that the selector matches.
+                          properties:
+                            apiVersion:
+                              description: 'API version of the workload: `apps/v1` or `argoproj.io/v1alpha1`. Defaults to that of the kind.'
+                              nullable: true
+                              pattern: ^(apps/v1|argoproj.io/v1alpha1)$
+                              type: string
+                            kind:
+                              description: Kind of the workload.
+                              enum:
+                              - Deployment
+                              - StatefulSet
+                              - DaemonSet
+                              - Rollout
+                              type: string
+                            name:
+                              description: Name of the workload.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
+                      required:
+                      - state
+                      - workloadRef
+                      type: object
+                    maxItems: 250
+                    type: array
+                required:
+                - id
+                - startedAt
+                type: object
               observedGeneration:
                 default: -1
                 description: Generation of the spec that the status describes, or -1 if the schedule was not reconciled yet.
@@ -337,6 +550,10 @@ spec:
               observedSchedule:
                 description: Schedule and time zone to which `lastProcessedTime` refers.
                 maxLength: 512
+                type: string
+              observedTrigger:
+                description: ID of the latest night that a user has triggered.
+                nullable: true
                 type: string
               pendingRun:
                 description: Run that the operator is about to create.

@@ -2,11 +2,12 @@
 
 use std::{env, process::Command};
 
+use kube::Api;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::support::{Namespace, Operator};
-use soak_api::{Reason, RunState};
+use crate::support::{Namespace, Operator, wait_for};
+use soak_api::{Reason, RunState, SoakSchedule};
 
 async fn namespace_with_shop() -> Namespace {
     let namespace = Namespace::create("hostile-test").await;
@@ -111,6 +112,61 @@ async fn two_hundred_tests_at_once_are_planned() {
     namespace.delete().await;
 }
 
+#[tokio::test]
+async fn annotation_gets_no_permission_of_operator_and_stays_text() {
+    let namespace = namespace_with_shop().await;
+    let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
+    let document = store(&namespace, "private", "openapi: 3.0.0\npaths: {/secret-path: {get: {}}}").await;
+    let run = json!({"serviceAccountName": "soak", "dryRun": true, "test": {}});
+    let spec = json!({"schedule": "0 0 29 2 *", "serviceAccountName": "scheduler", "workloadSelector": {}, "runTemplate": {"spec": run}});
+    let schedules = Api::<SoakSchedule>::namespaced(namespace.client.clone(), &namespace.name);
+    let start = async |annotation: &str| {
+        let patch = kube::api::Patch::Merge(json!({"metadata": {"annotations": {"soak.dev/test": annotation}}}));
+        let deployments =
+            Api::<k8s_openapi::api::apps::v1::Deployment>::namespaced(namespace.client.clone(), &namespace.name);
+        deployments.patch("shop", &kube::api::PatchParams::default(), &patch).await.unwrap();
+        let metadata = json!({"name": "nightly", "annotations": {"soak.dev/trigger": annotation}});
+        namespace
+            .apply(
+                json!({"apiVersion": "soak.dev/v1alpha1", "kind": "SoakSchedule", "metadata": metadata, "spec": spec}),
+            )
+            .await;
+    };
+    let finish = async || {
+        let read = || async {
+            let schedule = schedules.get("nightly").await.unwrap();
+            let id = schedule.trigger()?;
+            schedule.status?.night.filter(|night| night.id == id && night.finished_at.is_some())
+        };
+        soak_findings::night::message(&wait_for("the end of the night", read).await)
+    };
+    let own = json!({"apiGroups": ["soak.dev"], "resources": ["*"], "verbs": ["create", "patch", "delete"]});
+    namespace.create_account("scheduler", json!([own])).await;
+    start(&json!({"openapi": document}).to_string()).await;
+    let is_denied = || async {
+        let status = schedules.get("nightly").await.unwrap().status?;
+        status.conditions.iter().any(|it| it.reason == "PermissionDenied").then_some(status.night)
+    };
+    assert_eq!(wait_for("the missing permission", is_denied).await, None);
+
+    let lists = json!({"apiGroups": ["", "apps", "argoproj.io"], "resources": ["*"], "verbs": ["list"]});
+    namespace.create_account("scheduler", json!([own, lists])).await;
+    allow_reading(&namespace, &["deployments", "services", "pods", "poddisruptionbudgets"]).await;
+    let message = finish().await;
+    assert!(message.contains("configmaps") && !message.contains("secret-"), "{message}");
+
+    for (annotation, expected) in [
+        ("serviceAccountName: scheduler", "serviceAccountName: unknown field"),
+        (r#""\nFixed:\n- ${run.uid}\e[2J": 1"#, "Fixed: - ${run.uid}"),
+        ("container: '${run.uid}'", "spec.test.container: must be one of"),
+    ] {
+        start(annotation).await;
+        let message = finish().await;
+        assert!(message.contains(expected) && message.lines().count() == 3 && !message.contains('\u{1b}'), "{message}");
+    }
+    namespace.delete().await;
+}
+
 /// A test could otherwise act as each account of its namespace, and a schedule could read Secrets.
 #[test]
 fn accounts_for_tests_have_no_token_and_cannot_gain_permissions() {
@@ -130,8 +186,10 @@ fn accounts_for_tests_have_no_token_and_cannot_gain_permissions() {
                 let is_scheduler = object["metadata"]["name"] == "soak-scheduler";
                 for rule in object["rules"].as_array().unwrap() {
                     let text = rule.to_string();
-                    let starts_runs = text.contains("soakruns") && text.contains("create");
-                    assert_eq!(starts_runs, is_scheduler, "{rule}");
+                    let starts_runs =
+                        ["soakruns", "soakschedules"].iter().any(|kind| text.contains(kind)) && text.contains("create");
+                    let only_lists = rule["verbs"] == json!(["list"]) && !text.contains("secrets");
+                    assert!(if is_scheduler { starts_runs || only_lists } else { !starts_runs }, "{rule}");
                     for part in ["*", "rbac", "serviceaccounts", "impersonate", "escalate", "nodes", "status"] {
                         assert!(!text.contains(part), "{rule}");
                     }

@@ -1,5 +1,6 @@
 {{- if .Values.rbac.testAccounts }}
-# Permissions of runs with spec.test. They exceed those of the role edit only by pods/ephemeralcontainers.
+# Permissions of runs with spec.test. They exceed those of the role edit, with the roles of Argo Rollouts, only by
+# pods/ephemeralcontainers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -14,6 +15,7 @@ rules:
   - {apiGroups: [""], resources: [pods/eviction, pods/exec], verbs: [create]}
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch, watch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [delete, list]}
+  - {apiGroups: [argoproj.io], resources: [rollouts], verbs: [get, list, patch, watch]}
   - {apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [soak.dev], resources: [failureinjections], verbs: [create, delete, get, list, patch, watch]}
@@ -27,7 +29,11 @@ metadata:
   labels:
     {{- include "soak-operator.labels" . | nindent 4 }}
 rules:
+  - {apiGroups: [""], resources: [services], verbs: [list]}
+  - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [list]}
+  - {apiGroups: [argoproj.io], resources: [rollouts], verbs: [list]}
   - {apiGroups: [soak.dev], resources: [soakruns], verbs: [create, delete, patch]}
+  - {apiGroups: [soak.dev], resources: [soakschedules], verbs: [create, patch]}
 {{- $namespaces := without .Values.rbac.tenantNamespaces "*" }}
 {{- if .Values.watchNamespace }}
 {{- $namespaces = list .Values.watchNamespace }}

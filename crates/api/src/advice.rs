@@ -55,6 +55,8 @@ pub enum TestOption {
     Methods,
     NewImage,
     NoSignals,
+    #[strum(serialize = "oauth2")]
+    Oauth2,
     Openapi,
     Parameter,
     Path,
@@ -86,6 +88,8 @@ impl TestOption {
     /// Returns the name that an author knows.
     pub fn name(self, author: Author) -> String {
         match author {
+            // The command has it only from the annotation of a workload.
+            _ if self == Self::Oauth2 => format!("spec.test.{}", self.field()),
             Author::Manifest => format!("spec.test.{}", self.field()),
             Author::Run | Author::Command => format!("--{}", <&str>::from(self)),
         }

@@ -75,7 +75,10 @@ pub mod label {
         pub const DELETE_AFTER: &str = "soak.dev/delete-after";
         /// Annotation of a run with its scheduled time.
         pub const SCHEDULED_AT: &str = "soak.dev/scheduled-at";
-        /// Kind and name of the workload for which `kubectl soak test` has created a run, a role or another object.
+        /// Annotation of a schedule with `workloadSelector`. Each new value starts a night.
+        pub const TRIGGER: &str = "soak.dev/trigger";
+        /// Label with the kind and name of the workload for which `kubectl soak test` has created a run, a role or another object.
+        /// Annotation of a workload with the options of its tests, or `skip`.
         pub const TEST: &str = "soak.dev/test";
         /// Annotation of such an object with the namespace and the name of the run that needs it.
         pub const TEST_RUN: &str = "soak.dev/test-run";
@@ -126,6 +129,10 @@ pub mod condition_type {
 /// condition.
 pub mod event {
     documented! {
+        /// A schedule with `workloadSelector` has selected its workloads.
+        pub const NIGHT_STARTED: &str = "NightStarted";
+        /// That schedule has a result for each workload.
+        pub const NIGHT_FINISHED: &str = "NightFinished";
         /// The run has started its first step.
         pub const RUN_STARTED: &str = "RunStarted";
         /// A threshold can mean something else than intended: only it or only its metric has a unit, or `m` can be minutes or thousandths. The run continues.

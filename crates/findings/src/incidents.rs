@@ -136,7 +136,8 @@ impl<'a> Section<'a> {
         record.alerts.iter().filter(move |alert| {
             let is_cause = record.failure.as_ref().is_some_and(|it| it.cause.is_alert(&alert.monitor, &alert.alert));
             let fails_cycles = matches!(alert.policy, AlertPolicy::FailCycle | AlertPolicy::FailRun);
-            is_cause || fails_cycles && record.section == SectionKind::Cycle
+            // The same rule only records the restarts that a crash of the run has caused.
+            is_cause && alert.policy != AlertPolicy::Record || fails_cycles && record.section == SectionKind::Cycle
         })
     }
 

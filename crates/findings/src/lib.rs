@@ -4,7 +4,7 @@
 //! `sections`, `checks` and `gaps` write the entries, `advice` and `recovery_advice` have their fixes, and `causes` folds consequences into their causes.
 //! `rules` has the errors and warnings that fail no check, and [`dependencies`] the table of the outages.
 //! `evidence` has the gaps for the parts of a test that prove nothing, and `reader` the ways to allow a finding.
-//! [`verdict`] puts the verdict into words, and [`parts`] has the table of a test.
+//! [`verdict`] puts the verdict into words, [`parts`] has the table of a test, and [`night`] the news about all workloads of a schedule.
 //!
 //! This crate may use `soak-api` and `soak-analysis`. It does no I/O and reads no clock.
 
@@ -16,6 +16,7 @@ pub mod dependencies;
 mod evidence;
 mod gaps;
 mod incidents;
+pub mod night;
 mod older;
 pub mod parts;
 mod reader;

@@ -69,10 +69,13 @@ impl<'a> Design<'a> {
                 .map_err(|error| Refusal::Impossible(format!("--schedule: {}", error.problem).into()))?;
         }
         if workload.replicas() == 0 {
-            return Err(Refusal::Impossible(format!(
-                "{} {} has no pods; if Argo Rollouts or Flagger manages it, follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md), and otherwise scale it up",
-                workload.kind, workload.name
-            ).into()));
+            return Err(Refusal::Impossible(
+                format!(
+                    "{} {} has no pods; if a Rollout refers to it, test rollout/NAME, and otherwise scale it up",
+                    workload.kind, workload.name
+                )
+                .into(),
+            ));
         }
         let name = short_name(&workload.name, None);
         let traffic = choose_traffic(workload, options, setting, &name)?;

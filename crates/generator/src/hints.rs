@@ -126,7 +126,7 @@ impl Design<'_> {
         let requests = traffic.filter(|_| workload.script.is_none()).map_or_default(Traffic::titles);
         let suspects = parts.iter().map(|part| (part.kind.name().to_owned(), weaknesses::suspects(self, part.kind)));
         let mut plan = TestPlan {
-            workload_ref: WorkloadRef { api_version: None, kind: workload.kind, name: workload.name.clone() },
+            workload_ref: WorkloadRef::new(workload.kind, &workload.name),
             replicas: workload.replicas().try_into().ok(),
             container: workload.container().map(|container| cut(&container.name)),
             image: workload.container().and_then(|container| container.image.as_ref().map(cut)),
@@ -152,6 +152,7 @@ impl Design<'_> {
                 .map(|it| it.word(self.setting.author))
                 .map(|it| LeftOut { part: cut(&it.part), reason: cut(&it.reason), ..it })
                 .collect(),
+            settings: crate::settings::describe(workload, self.options),
             required_label: None,
             digest: None,
             command: None,

@@ -3,11 +3,13 @@
 //! Facts about a [`Workload`] and the options go in, and a [`Soak`] with a typed spec and a plan comes out. `design` makes all decisions,
 //! `spec` turns them into a spec, and `hints` into words. This crate does no I/O and reads no clock.
 
+pub mod annotation;
 mod budgets;
 mod container;
 mod design;
 mod experiments;
 mod faults;
+pub mod fleet;
 mod hints;
 mod load_balancers;
 mod neighbors;
@@ -20,7 +22,9 @@ mod quota;
 mod refusal;
 mod release;
 mod requests;
+mod rollout;
 mod selection;
+mod settings;
 mod slips;
 mod spec;
 #[cfg(test)]
@@ -46,6 +50,7 @@ pub use hints::describe_plan;
 pub use load_balancers::{Route, Routes};
 pub use options::{check_fault, check_options, check_pattern, check_test};
 pub use refusal::Refusal;
+pub use rollout::Rollout;
 pub use workload::{NetworkMode, Pods, Script, Tool, Workload};
 
 /// Circumstances of a soak that its options don't say.

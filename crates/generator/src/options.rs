@@ -89,6 +89,12 @@ pub fn check_options(options: &TestOptions) -> Result<(), Refusal> {
     if options.until.as_ref().is_some_and(|text| text.trim().is_empty() || text.len() > MAX_UNTIL_BYTES) {
         return Err(Refusal::invalid(TestOption::Until, format!("must be text with at most {MAX_UNTIL_BYTES} bytes")));
     }
+    if options.oauth2.is_some() && options.token_from.is_some() {
+        return Err(Refusal::invalid(
+            TestOption::Oauth2,
+            advice!["must not be set together with ", TestOption::TokenFrom],
+        ));
+    }
     writes::parse(options)?;
     Selection::new(&options.faults, false).resolve()?;
     slips::check(options)
@@ -105,6 +111,7 @@ pub fn check_test(test: &TestSpec) -> Result<(), Refusal> {
         (TestOption::ExpectStatus, !options.expected_status.is_empty()),
         (TestOption::TokenFrom, options.token_from.is_some()),
         (TestOption::HeaderFrom, !options.headers_from.is_empty()),
+        (TestOption::Oauth2, options.oauth2.is_some()),
         (TestOption::Openapi, has_openapi),
         (TestOption::Locust, k6.is_some() && locust.is_some()),
     ];
@@ -215,7 +222,7 @@ impl OptionsExt for TestOptions {
     }
 
     fn secret_headers(&self) -> Vec<&str> {
-        let token = self.token_from.as_ref().map(|_| "Authorization");
+        let token = (self.token_from.is_some() || self.oauth2.is_some()).then_some("Authorization");
         self.headers_from.iter().map(|header| header.name.as_str()).chain(token).collect()
     }
 }

@@ -38,6 +38,9 @@ impl Release {
             return Err("must be the reference of an image, such as registry.example/shop:1.43".into());
         }
         let Workload { kind, name, .. } = workload;
+        if workload.pods.strategy == Strategy::Evictions {
+            return Err("a Rollout has its own steps for a release; follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md)".into());
+        }
         if workload.pods.strategy == Strategy::Partitioned {
             return Err(format!(
                 "{kind} {name} has a partition, so a new image would not replace all pods; set it to 0"

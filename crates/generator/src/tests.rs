@@ -3,11 +3,13 @@
 #![allow(clippy::disallowed_methods, reason = "examples and snapshots are files")]
 
 mod evidence;
+mod fleet;
 mod harm;
 mod namespaces;
 mod ordinary_setups;
 mod outages;
 mod queue_workers;
+mod rollouts;
 mod snapshots;
 mod writes;
 

@@ -17,7 +17,7 @@ use kube::core::SelectorExt;
 
 use crate::{
     Refusal, Routes, TestOptions, WorkloadKind, budgets, container, openapi::Document, ports, quota,
-    requests::encode_path,
+    requests::encode_path, rollout,
 };
 use soak_api::{
     gitops,
@@ -64,6 +64,8 @@ pub(crate) enum Strategy {
     OnDelete,
     /// The `partition` of a `StatefulSet` holds back some pods.
     Partitioned,
+    /// The restart of a Rollout evicts each pod before it starts another one.
+    Evictions,
 }
 
 impl Strategy {
@@ -85,6 +87,7 @@ pub struct Pods {
     pub(crate) strategy: Strategy,
     pub is_paused: bool,
     pub gitops: Option<gitops::Tool>,
+    pub(crate) services: rollout::Services,
 }
 
 impl From<Deployment> for Pods {
@@ -100,6 +103,7 @@ impl From<Deployment> for Pods {
             ),
             is_paused: spec.paused == Some(true),
             gitops: gitops::find_tool(&metadata),
+            services: rollout::Services::default(),
         }
     }
 }
@@ -119,6 +123,7 @@ impl From<StatefulSet> for Pods {
             },
             is_paused: false,
             gitops: gitops::find_tool(&metadata),
+            services: rollout::Services::default(),
         }
     }
 }
@@ -136,6 +141,7 @@ impl From<DaemonSet> for Pods {
             ),
             is_paused: false,
             gitops: gitops::find_tool(&metadata),
+            services: rollout::Services::default(),
         }
     }
 }
@@ -210,6 +216,16 @@ impl Workload {
             description: None,
             script: None,
         }
+    }
+
+    /// Sets the Services of the namespace. Of those of a Rollout, only the stable or active one may get the load.
+    pub fn set_services(&mut self, mut all: Vec<Service>) {
+        let rollout::Services { stable, next } = &self.pods.services;
+        all.retain(|service| match stable {
+            Some(_) => service.metadata.name == *stable || !ports::selects(service, self),
+            None => next.is_none() || service.metadata.name != *next,
+        });
+        self.services = all;
     }
 
     /// Makes the container that the options select the main one.
@@ -344,7 +360,10 @@ impl Workload {
             Strategy::Rolling { max_unavailable: Some(IntOrString::Int(pods)) } => {
                 self.pods.replicas > 1 && *pods >= self.pods.replicas
             }
-            Strategy::Rolling { max_unavailable: None } | Strategy::OnDelete | Strategy::Partitioned => false,
+            Strategy::Rolling { max_unavailable: None }
+            | Strategy::OnDelete
+            | Strategy::Partitioned
+            | Strategy::Evictions => false,
         }
     }
 

@@ -206,14 +206,16 @@ impl Cluster {
     }
 
     /// Creates a run of a schedule with the permissions of the user. Returns the name of the run.
-    pub async fn trigger(&self, schedule: &str, name: Option<String>) -> Result<String, ClusterError> {
-        let schedules: Api<SoakSchedule> = Api::namespaced(self.client.clone(), &self.namespace);
-        let found = schedules.get_opt(schedule).await?.ok_or_else(|| self.not_found("soakschedules", schedule))?;
-        let name = name.unwrap_or_else(|| format!("{schedule}-manual-{:04x}", fastrand::u16(..)));
+    pub async fn trigger(&self, found: &SoakSchedule, name: Option<String>) -> Result<String, ClusterError> {
+        let name = name.unwrap_or_else(|| format!("{}-manual-{:04x}", found.name_any(), fastrand::u16(..)));
         if found.is_reserved(&name) {
             return Err(ClusterError::ReservedName(name));
         }
         self.create_run(found.run(&name, None)).await
+    }
+
+    pub async fn get_schedule(&self, name: &str) -> Result<SoakSchedule, ClusterError> {
+        self.api().get_opt(name).await?.ok_or_else(|| self.not_found("soakschedules", name))
     }
 
     /// Creates a run, and returns its name.

@@ -21,6 +21,8 @@ pub(crate) enum CliError {
     NotFinished(String),
     #[error("soaksearch \"{0}\" did not finish in time")]
     SearchNotFinished(String),
+    #[error("the night of soakschedule \"{0}\" did not finish in time")]
+    NightNotFinished(String),
     #[error(
         "soakrun \"{name}\" has already finished: {phase}; to start the next attempt, use `kubectl soak rerun {name}`"
     )]

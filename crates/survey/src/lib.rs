@@ -2,6 +2,7 @@
 //!
 //! The operator gives it the client of a run's service account, and the plugin that of the user.
 
+mod fleet;
 mod inspection;
 mod routes;
 
@@ -28,8 +29,10 @@ use soak_api::{
     },
     text,
 };
-use soak_generator::{Pods, Refusal, Workload};
+use soak_generator::{Pods, Refusal, Rollout, Workload};
 use soak_net::cluster::{client::PROXY_REQUEST, error::ApiFailure, pages::Pages};
+
+pub use fleet::{find_matches, read_annotation, read_fleet};
 
 /// Maximum number of objects of one kind.
 const MAX_OBJECTS: usize = 5_000;
@@ -129,7 +132,7 @@ impl Survey<'_> {
         options: &TestOptions,
     ) -> Result<Workload, SurveyError> {
         let mut workload = self.read_workload(reference).await?;
-        workload.services = self.list(ListParams::default()).await?;
+        workload.set_services(self.list(ListParams::default()).await?);
         workload.select_container(options)?;
         Ok(workload)
     }
@@ -141,6 +144,7 @@ impl Survey<'_> {
             WorkloadKind::Deployment => self.read_pods::<Deployment>(name).await?,
             WorkloadKind::StatefulSet => self.read_pods::<StatefulSet>(name).await?,
             WorkloadKind::DaemonSet => self.read_pods::<DaemonSet>(name).await?,
+            WorkloadKind::Rollout => self.read_rollout(name).await?,
         };
         let missing = || SurveyError::NotFound { workload: reference.clone(), namespace: self.namespace.into() };
         Ok(Workload::new(*kind, name, self.namespace, pods.ok_or_else(missing)?))
@@ -173,6 +177,18 @@ impl Survey<'_> {
 
     async fn read_pods<K: Listed + Into<Pods>>(&self, name: &str) -> Result<Option<Pods>, ApiFailure> {
         Ok(self.api::<K>().get_opt(name).await?.map(Into::into))
+    }
+
+    async fn read_rollout(&self, name: &str) -> Result<Option<Pods>, SurveyError> {
+        let api = fleet::dynamic_api(self.client.clone(), self.namespace, WorkloadKind::Rollout);
+        let Some(object) = api.get_opt(name).await.map_err(ApiFailure::from)? else { return Ok(None) };
+        let rollout = Rollout::parse(object)?;
+        rollout.check_at_rest()?;
+        let deployment = match rollout.deployment() {
+            Some(name) if is_name(name) => self.api().get_opt(name).await.map_err(ApiFailure::from)?,
+            _ => None,
+        };
+        Ok(Some(rollout.into_pods(deployment)?))
     }
 
     async fn read_selectors<K: Listed + Into<Pods>>(&self) -> Result<Vec<(Owner, LabelSelector)>, ApiFailure> {

@@ -26,6 +26,13 @@ test:
   basePath: /api/v1
   expectedStatus: [302]
   tokenFrom: {name: shop-login, key: token}
+  # oauth2:                                      # in place of tokenFrom
+  #   tokenUrl: https://login.example.com/token
+  #   clientId: soak
+  #   clientIdFrom: {configMapKeyRef: {name: shop-login, key: id}, secretKeyRef: {name: shop-login, key: id}}   # one of them, in place of clientId
+  #   clientSecretFrom: {secretKeyRef: {name: shop-login, key: secret}}
+  #   scopes: [shop]
+  #   audience: shop
   headersFrom: [{name: X-Api-Key, secretKeyRef: {name: shop-login, key: key}}]
   # k6: {configMapKeyRef: {name: shop-load, key: load.js}}         # a script replaces the fields above, except for port
   # locust: {configMapKeyRef: {name: shop-load, key: load.py}}

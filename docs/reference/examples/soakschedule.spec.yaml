@@ -11,6 +11,8 @@ spec:
   failedRunsHistoryLimit: 20
   rememberedRuns: 1000
   suspend: false
+  # workloadSelector: {matchLabels: {tier: application}}    # requires test in the run template
+  # night: {parallelism: 2, deadline: 10h, link: "https://soak.example.com", notifyOnlyChanges: true}
   runTemplate:
     metadata:
       labels: {series: nightly}

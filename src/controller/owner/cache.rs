@@ -27,6 +27,8 @@ pub(crate) enum Task {
     Delete(String),
     Remember(String),
     Notify,
+    /// List the workloads of a night, or start the test of one.
+    Night,
 }
 
 #[derive(Default)]

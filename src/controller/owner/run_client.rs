@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kube::{
-    Api,
+    Api, Client, Resource, ResourceExt,
     api::{ApiResource, DeleteParams, DynamicObject, Preconditions},
 };
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::controller::{
     driver::{self, ControllerContext, ReconcileError},
     watched::run::CachedRun,
 };
-use soak_api::{Reason, SoakRun, SoakTemplate, spec::soaktemplate::SoakTemplateSpec};
+use soak_api::{Reason, SoakRun, SoakSchedule, SoakTemplate, spec::soaktemplate::SoakTemplateSpec};
 use soak_engine::schedule::Problem;
 use soak_net::cluster::{
     access,
@@ -30,15 +30,31 @@ pub(crate) struct RunClient<'a> {
 }
 
 impl RunClient<'_> {
-    fn client(&self, name: &str) -> Result<ObjectClient, Problem> {
-        let cluster = self.ctx.clusters.operator_cluster();
-        let client = cluster.clients.client(&self.account).map_err(|error| Problem {
+    /// Returns the client of the service account.
+    pub(crate) fn account_client(&self) -> Result<Client, Problem> {
+        self.ctx.clusters.operator_cluster().clients.client(&self.account).map_err(|error| Problem {
             reason: Reason::InvalidSpec,
             message: format!("spec.serviceAccountName: {error}"),
-        })?;
-        let resource = ApiResource::erase::<SoakRun>(&());
-        let kind = Kind { resource, namespaced: true, watchable: true, scalable: false };
-        Ok(cluster.object(client, kind, &self.account.namespace, name))
+        })
+    }
+
+    fn client(&self, name: &str) -> Result<ObjectClient, Problem> {
+        self.object::<SoakRun>(name)
+    }
+
+    fn object<K: Resource<DynamicType = ()>>(&self, name: &str) -> Result<ObjectClient, Problem> {
+        let kind = Kind { resource: ApiResource::erase::<K>(&()), namespaced: true, watchable: true, scalable: false };
+        Ok(self.ctx.clusters.operator_cluster().object(self.account_client()?, kind, &self.account.namespace, name))
+    }
+
+    /// Creates or updates the schedule of a workload, and returns it. Users keep control of `suspend`.
+    pub(crate) async fn apply_schedule(&self, schedule: &SoakSchedule) -> Result<SoakSchedule, Problem> {
+        let mut manifest = json!(schedule);
+        manifest["spec"].as_object_mut().map(|spec| spec.remove("suspend"));
+        let client = self.object::<SoakSchedule>(&schedule.name_any())?;
+        let applied = client.patch(PatchKind::Apply { force: true }, None, &manifest, WriteMode::ShortTimeout).await;
+        let parsed = applied.map_err(|failure| api_problem(&failure))?.try_parse();
+        parsed.map_err(|error| Problem { reason: Reason::InvalidSpec, message: error.to_string() })
     }
 
     /// Reads a run that the watch may not have reported yet.
@@ -65,7 +81,7 @@ impl RunClient<'_> {
         }
     }
 
-    /// Checks permissions for runs and Secrets.
+    /// Checks permissions for kinds whose plural only adds an `s`.
     pub(crate) async fn check_permissions(&self, requirements: Requirements) -> Result<(), Problem> {
         let mut permissions = BTreeMap::new();
         for requirement in requirements.known {

@@ -35,7 +35,7 @@ pub(super) enum Missing {
     /// The template of the run, or the permission to read it.
     Template(ObjectEvent),
     /// The plan of its test.
-    Plan(Planning),
+    Plan(Box<Planning>),
 }
 
 /// One reconcile of a run.

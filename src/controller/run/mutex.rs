@@ -56,19 +56,22 @@ impl MutexWaiters {
     }
 }
 
-/// Acquires the mutex, unless an active run holds it.
-pub async fn acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult {
-    match try_acquire(ctx, run, name).await {
-        Ok(MutexObservation::Held) => TaskResult::Reported(TaskOutput::Mutex(MutexObservation::Held)),
-        Ok(observation) => {
-            ctx.mutex_waiters.add(run, name);
-            TaskResult::Failed(TaskOutput::Mutex(observation))
-        }
-        Err(error) => {
-            warn!(mutex = name, %error, "failed to acquire a mutex; retrying");
-            TaskResult::Retry
+/// Acquires mutexes in their order, until an active run holds one.
+pub async fn acquire(ctx: &RunContext, run: &SoakRun, names: &[String]) -> TaskResult {
+    for name in names {
+        match try_acquire(ctx, run, name).await {
+            Ok(MutexObservation::Held) => {}
+            Ok(observation) => {
+                ctx.mutex_waiters.add(run, name);
+                return TaskResult::Failed(TaskOutput::Mutex(observation));
+            }
+            Err(error) => {
+                warn!(mutex = name, %error, "failed to acquire a mutex; retrying");
+                return TaskResult::Retry;
+            }
         }
     }
+    TaskResult::Reported(TaskOutput::Mutex(MutexObservation::Held))
 }
 
 async fn try_acquire(ctx: &RunContext, run: &SoakRun, name: &str) -> kube::Result<MutexObservation> {
@@ -119,23 +122,24 @@ async fn is_active(ctx: &RunContext, run: &SoakRun, name: &str, uid: Option<&str
     Ok(holder.uid().as_deref() == uid && !(ended && cleaned_up))
 }
 
-/// Releases the mutex if the run holds it, and reconciles the waiting runs.
-pub async fn release(ctx: &RunContext, run: &SoakRun, name: &str) -> TaskResult {
-    match futures::try_join!(delete_lease(ctx, run, lease_name(name)), delete_lease(ctx, run, earlier_lease_name(name)))
-    {
-        Ok(_) => {
-            let namespace = run.namespace().unwrap_or_default();
-            for (run_name, uid) in ctx.mutex_waiters.take(&namespace, name) {
-                ctx.caches.get(&uid).clear_backoff(&Task::AcquireMutex);
-                ctx.wakeups.add(ObjectRef::new(&run_name).within(&namespace));
-            }
-            TaskResult::Reported(TaskOutput::Mutex(MutexObservation::Free))
-        }
-        Err(error) => {
+/// Releases the mutexes that the run holds, and reconciles the waiting runs.
+pub async fn release(ctx: &RunContext, run: &SoakRun, names: &[String]) -> TaskResult {
+    let namespace = run.namespace().unwrap_or_default();
+    for name in names.iter().rev() {
+        let deleted = futures::try_join!(
+            delete_lease(ctx, run, lease_name(name)),
+            delete_lease(ctx, run, earlier_lease_name(name))
+        );
+        if let Err(error) = deleted {
             warn!(mutex = name, %error, "failed to release a mutex; retrying");
-            TaskResult::Retry
+            return TaskResult::Retry;
+        }
+        for (run_name, uid) in ctx.mutex_waiters.take(&namespace, name) {
+            ctx.caches.get(&uid).clear_backoff(&Task::AcquireMutex);
+            ctx.wakeups.add(ObjectRef::new(&run_name).within(&namespace));
         }
     }
+    TaskResult::Reported(TaskOutput::Mutex(MutexObservation::Free))
 }
 
 /// Deletes a Lease if the run holds it.

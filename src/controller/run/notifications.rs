@@ -1,5 +1,7 @@
 //! Sends notifications about runs to the server in `spec.notifications`: any webhook, or Alertmanager.
 
+pub(crate) mod owners;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
@@ -34,7 +36,7 @@ use soak_plan::{ObjectEvent, ObjectEventType, Plan};
 use soak_store::{RecordPart, StoreError};
 
 /// Maximum duration of one attempt to send a notification.
-pub(crate) const SEND_TIMEOUT: Duration = Duration::from_secs(15);
+const SEND_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum time to read the record of the failed step. After it, the notification is sent without the log.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of lines of a log in a notification.
@@ -45,7 +47,7 @@ const LOG_BYTES: usize = 1_500;
 const MAX_FINDINGS: usize = 3;
 /// Status codes with which servers reject the content of a request, or report that a webhook was removed. Another attempt would have the
 /// same result.
-pub(crate) const REJECTED: [u64; 4] = [400, 410, 413, 422];
+const REJECTED: [u64; 4] = [400, 410, 413, 422];
 /// Maximum delay that a server can request with `Retry-After`.
 const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
 /// Time after which the alert about failing cycles ends unless it is repeated, for example on a replica that has missed its end.
@@ -185,11 +187,7 @@ async fn try_send(
 }
 
 /// Sends a request to the receiver, and returns its response.
-pub(crate) async fn deliver(
-    ctx: &RunContext,
-    spec: &Notifications,
-    request: &Request,
-) -> Result<Value, RequestFailure> {
+async fn deliver(ctx: &RunContext, spec: &Notifications, request: &Request) -> Result<Value, RequestFailure> {
     let networks = &ctx.step_settings.networks;
     match spec.type_ {
         ReceiverType::Webhook => request::send(request, networks).await,
@@ -199,7 +197,7 @@ pub(crate) async fn deliver(
 }
 
 /// Returns the request to the receiver. Its address and token are in a Secret that the service account of the run can read.
-pub(crate) async fn create_request(
+async fn create_request(
     ctx: &RunContext,
     run: &SoakRun,
     spec: &Notifications,
@@ -306,13 +304,17 @@ fn notification_variable(
     let (message, log) = (&text::without_colors(&message), &text::without_colors(log));
     let search = &recurrence.and_then(|it| it.search.clone()).unwrap_or_default();
     let (findings, warnings) = findings(run, notification);
-    let is_test = run.status.as_ref().is_some_and(|status| status.test_plan.is_some());
+    let plan = run.status.as_ref().and_then(|status| status.test_plan.as_ref());
+    let (is_test, workload) = (plan.is_some(), plan.map_or_default(|plan| plan.workload_ref.to_string()));
     let run = format!(
         "{}/{}",
         run.metadata.namespace.as_deref().unwrap_or_default(),
         run.metadata.name.as_deref().unwrap_or_default()
     );
     let mut lines = vec![format!("SoakRun {run}: {message}")];
+    if is_test {
+        lines.push(format!("Workload: {workload}"));
+    }
     if *omitted > 0 {
         lines.push(format!("Similar notifications that were omitted: {omitted}"));
     }
@@ -336,7 +338,7 @@ fn notification_variable(
     json!({
         "id": id, "type": kind.as_str(), "time": format_time(*at), "severity": severity.as_str(), "subject": subject,
         "cycle": record.map_or(0, |record| record.cycle), "step": name, "reason": reason, "message": message,
-        "log": log, "command": command, "omitted": omitted, "text": text, "escapedText": escaped,
+        "workload": workload, "log": log, "command": command, "omitted": omitted, "text": text, "escapedText": escaped,
         "findings": findings.iter().map(finding_variable).collect::<Vec<_>>(),
         "warnings": warnings.iter().map(finding_variable).collect::<Vec<_>>(),
     })
@@ -370,11 +372,11 @@ fn finding_variable(Finding { id, kind, message, fix, skip, repeat, .. }: &Findi
 }
 
 /// Escapes a text for Slack, which would turn `<!channel>` in a log into a mention.
-pub(crate) fn escape_for_chat(text: &str) -> String {
+fn escape_for_chat(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-pub(crate) fn format_time(at: DateTime<Utc>) -> String {
+fn format_time(at: DateTime<Utc>) -> String {
     at.to_rfc3339_opts(SecondsFormat::Millis, true)
 }
 

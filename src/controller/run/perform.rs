@@ -85,7 +85,7 @@ pub async fn perform(
         let work = async move {
             let outcome = async {
                 match task_ctx {
-                    Some(task_ctx) => run_task(&task_ctx, &cache, &task, effect).await,
+                    Some(task_ctx) => Box::pin(run_task(&task_ctx, &cache, &task, effect)).await,
                     None => run_task_without_plan(&ctx, &cache, &run, effect).await,
                 }
             };
@@ -203,7 +203,7 @@ async fn run_task(task_ctx: &TaskContext, cache: &RunCache, task: &Task, effect:
         Effect::StoreRecordInConfigMap => records::store_record_in_config_map(task_ctx).await,
         Effect::UploadRecords(waiting) => records::forward_records(task_ctx, &waiting).await,
         Effect::DeleteRecords(cycles) => records::prune_records(task_ctx, &cycles).await,
-        Effect::StoreSummary => summary::store_summary(task_ctx).await,
+        Effect::StoreSummary => Box::pin(summary::store_summary(task_ctx)).await,
         Effect::Notify(notification) => notifications::send(ctx, run, Some(plan), &notification).await,
         other => run_task_without_plan(ctx, cache, run, other).await,
     }
@@ -307,8 +307,8 @@ async fn run_task_without_plan(ctx: &RunContext, cache: &RunCache, run: &SoakRun
             Ok(cluster) => delete_object(cluster, cache, run, &object).await,
             Err(failure) => handle_missing_cluster(ctx, run, &object, &failure).await,
         },
-        Effect::AcquireMutex(key) => mutex::acquire(ctx, run, &key).await,
-        Effect::ReleaseMutex(key) => mutex::release(ctx, run, &key).await,
+        Effect::AcquireMutex(names) => mutex::acquire(ctx, run, &names).await,
+        Effect::ReleaseMutex(names) => mutex::release(ctx, run, &names).await,
         Effect::Notify(notification) => notifications::send(ctx, run, None, &notification).await,
         Effect::RepeatAlerts(alerts) => notifications::repeat(ctx, run, &alerts).await,
         Effect::DeleteRun => delete_run(ctx, run).await,

@@ -7,7 +7,7 @@ use crate::controller::{
     driver::{ReconcileError, machine},
     owner::Task,
 };
-use soak_api::{Reason, SoakRun, spec::fields::check_run};
+use soak_api::{Reason, SoakRun, SoakSchedule, spec::fields::check_run};
 use soak_engine::schedule::{Problem, ScheduleEffect};
 use soak_expr::blocking::run_blocking;
 use soak_limits::clock;
@@ -20,6 +20,8 @@ fn task_for(effect: &ScheduleEffect) -> Option<Task> {
         ScheduleEffect::Abort { name, .. } => Task::Abort(name.clone()),
         ScheduleEffect::Delete { name, .. } => Task::Delete(name.clone()),
         ScheduleEffect::Remember { name, .. } => Task::Remember(name.clone()),
+        ScheduleEffect::SelectWorkloads | ScheduleEffect::StartTest(_) => Task::Night,
+        ScheduleEffect::Notify => Task::Notify,
         ScheduleEffect::DeleteUnlistedPages | ScheduleEffect::EmitEvent(_) => return None,
     })
 }
@@ -51,14 +53,20 @@ impl ScheduleReconciler<'_> {
                     result
                 }
                 ScheduleEffect::Create { name, scheduled_at } => {
-                    // The intent must be recent, so that no other replica has already created the run.
-                    if !machine::is_recent(self.written_at) {
-                        machine::write_status(self).await?;
-                    }
+                    self.confirm_intent().await?;
                     let manifest = self.schedule.run(&name, Some(scheduled_at));
                     let result = self.create_run(&name, &manifest).await?;
                     has_changed |= result.is_ok();
                     result
+                }
+                ScheduleEffect::SelectWorkloads => self.select_workloads().await.inspect(|()| has_changed = true),
+                ScheduleEffect::StartTest(workload) => {
+                    self.confirm_intent().await?;
+                    Box::pin(self.start_test(&workload)).await?.inspect(|()| has_changed = true)
+                }
+                ScheduleEffect::Notify => {
+                    self.confirm_intent().await?;
+                    self.notify().await.inspect(|()| has_changed = true)
                 }
                 ScheduleEffect::Abort { name, uid } => self.client().abort(&name, &uid).await,
                 ScheduleEffect::Delete { name, uid } => {
@@ -77,6 +85,14 @@ impl ScheduleReconciler<'_> {
         Ok(has_changed)
     }
 
+    /// Makes sure that the status is recent, so that no other replica has already acted on it.
+    pub(super) async fn confirm_intent(&mut self) -> Result<(), ReconcileError> {
+        if !machine::is_recent(self.written_at) {
+            machine::write_status(self).await?;
+        }
+        Ok(())
+    }
+
     /// Validates the run template with a server-side dry run, and checks the permissions that the schedule needs to
     /// manage its runs.
     async fn validate_template(&self) -> Result<(), Problem> {
@@ -85,7 +101,10 @@ impl ScheduleReconciler<'_> {
             .map_err(|error| Problem { reason: Reason::InvalidSpec, message: error.to_string() })?;
         let now = clock::now();
         let name = self.schedule.run_name(now);
-        let manifest = self.schedule.run(&name, Some(now));
+        let spec = run_blocking(|| soak_generator::fleet::with_any_workload(self.schedule.spec.clone()))
+            .map_err(|error| Problem { reason: Reason::InvalidSpec, message: error.to_string() })?;
+        let manifest =
+            SoakSchedule { metadata: self.schedule.metadata.clone(), spec, status: None }.run(&name, Some(now));
         self.client().dry_run(&name, &manifest).await?;
         self.client().check_permissions(permissions::for_schedule(&self.schedule.spec)).await?;
         self.check_plan(&name, manifest).await

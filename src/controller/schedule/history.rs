@@ -4,10 +4,7 @@ use kube::ResourceExt;
 use tracing::warn;
 
 use super::ScheduleReconciler;
-use crate::controller::{
-    driver::{ReconcileError, machine},
-    run::results::history::create_entry,
-};
+use crate::controller::{driver::ReconcileError, run::results::history::create_entry};
 use soak_api::Reason;
 use soak_engine::schedule::{Problem, StoredEntry};
 use soak_net::cluster::error::Class;
@@ -41,9 +38,7 @@ impl ScheduleReconciler<'_> {
     /// Deletes replaced ConfigMaps. After a failure or a crash, the next entry does it.
     pub(super) async fn delete_unlisted_pages(&mut self) -> Result<(), ReconcileError> {
         // Another replica may have added a ConfigMap since an older write.
-        if !machine::is_recent(self.written_at) {
-            machine::write_status(self).await?;
-        }
+        self.confirm_intent().await?;
         if let Err(error) = history::delete_unlisted(self.ctx.runs.controller.client.clone(), &self.schedule).await {
             warn!(%error, "failed to delete replaced parts of the history");
         }

@@ -4,13 +4,15 @@
 
 mod effects;
 mod history;
+mod night;
 
 use std::{
+    collections::BTreeSet,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use kube::{Resource, ResourceExt};
+use kube::{Resource, ResourceExt, runtime::reflector::ObjectRef};
 use tracing::{Instrument, info_span};
 
 use super::{
@@ -29,11 +31,16 @@ use crate::{
     telemetry::ScheduleState,
 };
 use soak_api::{SoakSchedule, SoakScheduleStatus};
-use soak_engine::schedule::{self, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation, StoredEntry};
+use soak_engine::schedule::{
+    self, NightObservation, RunObservation, ScheduleDecision, ScheduleEffect, ScheduleObservation, StoredEntry,
+};
 use soak_limits::fair::FairSemaphore;
 use soak_net::cluster::client::Account;
 
 type CachedSchedule = Cached<SoakSchedule>;
+
+/// Maximum time between two reconciles during a night.
+const TEST_INTERVAL: Duration = Duration::from_secs(15);
 
 /// State that all reconciles of schedules share.
 struct ScheduleContext {
@@ -94,6 +101,7 @@ impl Reconciler for ScheduleContext {
             found_runs: Vec::new(),
             template_accepted: false,
             stored_entry: None,
+            night: NightObservation::default(),
             written_at: None,
         };
         reconciler.reconcile().instrument(span).await
@@ -111,6 +119,7 @@ struct ScheduleReconciler<'a> {
     template_accepted: bool,
     /// Entry that the next decision adds to the status.
     stored_entry: Option<StoredEntry>,
+    night: NightObservation,
     /// Time at which this reconcile sent its last status write.
     written_at: Option<Instant>,
 }
@@ -125,7 +134,20 @@ impl<'a> ScheduleReconciler<'a> {
         }
         self.cache.reset_if_changed(self.schedule.metadata.generation.unwrap_or(0), self.status().observed_generation);
         self.find_missing_runs().await?;
+        self.find_tests().await?;
+        // A change of a run wakes only its own schedule.
+        if let Some(parent) = self.schedule.parent().filter(|_| self.has_changed_runs()) {
+            let namespace = self.schedule.namespace().unwrap_or_default();
+            self.ctx.owned_runs.wakeups().add(ObjectRef::new(parent).within(&namespace));
+        }
         machine::reconcile(self).await
+    }
+
+    /// Returns whether the status lists other active runs than there are. Schedules that name each other as owners must come to rest.
+    fn has_changed_runs(&self) -> bool {
+        let active = self.runs().into_iter().filter(|(run, _)| !run.phase.is_final()).map(|(run, _)| run.uid);
+        let listed = self.status().active.into_iter().map(|run| run.uid);
+        BTreeSet::from_iter(active) != BTreeSet::from_iter(listed)
     }
 
     fn update_metrics(&self) {
@@ -172,6 +194,7 @@ impl<'a> ScheduleReconciler<'a> {
             maintenance_error: self.cache.upkeep_problem(),
             stored_entry: self.stored_entry.take(),
             history_error: self.cache.history_problem(),
+            night: NightObservation { error: self.cache.problem(&Task::Night), ..self.night.clone() },
         }
     }
 
@@ -239,7 +262,10 @@ impl Machine for ScheduleReconciler<'_> {
 
     fn finish(&self, _: Instant) -> (Option<Duration>, bool) {
         self.update_metrics();
-        (self.cache.next_retry(), false)
+        // A test that ends at once can escape the schedule of its workload.
+        let is_testing =
+            self.schedule.status.as_ref().and_then(|it| it.night.as_ref()).is_some_and(|it| it.finished_at.is_none());
+        (self.cache.next_retry().into_iter().chain(is_testing.then_some(TEST_INTERVAL)).min(), false)
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod evidence;
 mod gate;
+mod nights;
 mod options;
 mod owners;
 mod planned;

@@ -86,9 +86,10 @@ async fn test_needs_consent_label_and_operator_and_then_succeeds_alone() {
 
     let first = test("first", &["--yes", "--allow-faults"]);
     let name = wait_for_step(&namespace, "serve").await;
-    test("second", &["--yes"]).expect(1, &format!("the soak {name} of Deployment shop is still active")).await;
+    let second = test("second", &[]);
     let verdict = first.expect(0, "  ok       kill").await;
     assert!(verdict.starts_with("Succeeded: "), "{verdict}");
+    second.expect(2, &format!("Waiting for the test {name} of Deployment shop")).await;
     assert!(directory(&namespace).join("first/report.html").exists());
     assert_eq!((runs(&namespace).await.len(), count_roles(&namespace).await), (1, 0));
     namespace.delete().await;

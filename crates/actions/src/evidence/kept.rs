@@ -81,6 +81,11 @@ fn merge(earlier: &PodRecord, later: &PodRecord) -> PodRecord {
         let [first, last] = [earlier, later].map(|pod| pod.containers.iter().find(|it| it.name == container.name));
         if let Some((first, last)) = first.zip(last) {
             container.log = merge_logs(&first.log, &last.log);
+            // The crash before the failure explains it. A later one can be the work of a fault.
+            if !first.previous_log.is_empty() {
+                container.previous_log.clone_from(&first.previous_log);
+                container.last_state.clone_from(&first.last_state);
+            }
         }
     }
     merged
@@ -145,6 +150,24 @@ mod tests {
         let log = &pods[0].containers[0].log;
         assert!(pods[0].state == "Running" && log.len() <= LOG_BYTES, "{pods:?}");
         assert!(log.contains("0049 ") && log.contains("0949 "), "{log}");
+    }
+
+    #[test]
+    fn later_crash_keeps_log_of_crash_before_failure() {
+        let crashed = |restarts: u64, end: &str| {
+            let mut pod = pod("a", "Running", 0..1);
+            let container = &mut pod.containers[0];
+            (container.restarts, container.last_state, container.previous_log) =
+                (restarts, end.into(), format!("{end}\n"));
+            pod
+        };
+        let mut kept = Kept::default();
+        kept.add_failure(vec![crashed(1, "exit code 1")], Vec::new());
+        let container = &kept.combine(vec![crashed(2, "exit code 137")])[0].containers[0];
+        assert_eq!(
+            (container.restarts, &*container.last_state, &*container.previous_log),
+            (2, "exit code 1", "exit code 1\n")
+        );
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl ChangeWatch {
             };
             let own = format!("{GROUP}/{VERSION}");
             let listings = [
-                list("apps/v1", &owner.kind).await?,
+                list(owner.api_version(), &owner.kind).await?,
                 list("v1", "Service").await?,
                 list(&own, "FailureInjection").await?,
             ];
@@ -152,11 +152,13 @@ fn find_groups<'a>(workload: &DynamicObject, owner: &Owner, services: &[Object],
     let own_labels = &workload.data["spec"]["template"]["metadata"]["labels"];
     let of_service = |service: &Object| {
         let selector = service.data["spec"]["selector"].as_object().filter(|it| !it.is_empty())?;
-        if selector.iter().all(|(key, value)| own_labels[key] == *value) {
-            return None;
-        }
         let is_selected =
             |pod: &&Object| selector.iter().all(|(key, value)| pod.labels().get(key).is_some_and(|it| value == it));
+        // The Services of a Rollout select a label that only its pods have.
+        let selects_own_pod = pods.iter().filter(is_selected).any(|pod| owner.owns(&pod.metadata));
+        if selects_own_pod || selector.iter().all(|(key, value)| own_labels[key] == *value) {
+            return None;
+        }
         let name = service.name_any();
         Some(Group {
             place: Place::Service { is_named: words.contains(&name), name },

@@ -61,13 +61,15 @@ pub struct UsualCalls {
     pub dependencies: BTreeMap<String, UsualTraffic>,
 }
 
-/// Lowest traffic with one dependency.
+/// Traffic with one dependency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct UsualTraffic {
     /// Number of connections that were busy in each sample.
     pub busy: u32,
-    /// Rate of the packets.
+    /// Largest number that one sample had in use.
+    pub peak: u32,
+    /// Lowest rate of the packets.
     pub packets_per_second: f64,
 }
 
@@ -92,6 +94,11 @@ impl ServerCalls {
 }
 
 impl CallCounts {
+    /// Returns the number of open connections that were used. A client closes one whose query has timed out, so new ones count too.
+    pub fn in_use(self) -> u32 {
+        self.busy.saturating_add(self.new).min(self.open)
+    }
+
     /// Returns the sum with the connections to another address.
     #[must_use]
     pub const fn plus(self, other: Self) -> Self {

@@ -42,6 +42,7 @@ pub struct CheckResult {
 #[serde_with::skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of stored records")]
 pub struct Evidence {
     /// Name of the metric. Empty for a coverage condition.
     #[serde(skip_serializing_if = "String::is_empty")]

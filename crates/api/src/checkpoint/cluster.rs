@@ -53,10 +53,19 @@ fn digest_part<'a>(identity: &'a str, prefix: &str) -> Option<&'a str> {
 pub struct MutexStatus {
     /// Name of the mutex.
     pub name: String,
+    /// Name of the mutex in the spec of a test, which the run acquires before that of its workload.
+    pub first: Option<String>,
     /// Time at which the run acquired the mutex. Unset while the run waits for it.
     pub acquired_at: Option<DateTime<Utc>>,
     /// Name of the run that holds the mutex, while this run waits for it.
     pub holder: Option<String>,
+}
+
+impl MutexStatus {
+    /// Returns the names of all mutexes, in the order in which the run acquires them.
+    pub fn names(&self) -> Vec<String> {
+        self.first.iter().chain([&self.name]).cloned().collect()
+    }
 }
 
 /// Observed state of a cluster. Its connection sets the fields up to `outages`.

@@ -46,6 +46,15 @@ pub fn check_injection(spec: &Value, path: &str) -> Result<(), UnknownField> {
     INJECTION.check(spec, path)
 }
 
+/// Checks the fields of `spec.test` that are stored at `path`.
+///
+/// # Errors
+///
+/// Returns the first unknown field.
+pub fn check_test(test: &Value, path: &str) -> Result<(), UnknownField> {
+    RUN.field("test").check(test, path)
+}
+
 /// Checks a `load` step that is stored at `path`.
 ///
 /// # Errors

@@ -10,6 +10,11 @@ use super::selector::{self, LabelSelector, Selector};
 /// Maximum length of the name of a `ReplicaSet`. A Deployment shortens its own name to keep it.
 const MAX_NAME: usize = 253;
 
+/// API version of Argo Rollouts.
+pub const ROLLOUTS_API: &str = "argoproj.io/v1alpha1";
+/// Label that tells the revisions of a Rollout apart.
+pub const ROLLOUT_HASH: &str = "rollouts-pod-template-hash";
+
 /// Workload that controls an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Owner {
@@ -22,14 +27,26 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// Returns whether the workload controls an object. The pods of a Deployment belong to the `ReplicaSet` `NAME-HASH`, so this needs no
+    /// Returns the API version of the workload.
+    pub fn api_version(&self) -> &'static str {
+        if self.kind == "Rollout" { ROLLOUTS_API } else { "apps/v1" }
+    }
+
+    /// Returns whether the workload controls an object. The pods of a Deployment or a Rollout belong to the `ReplicaSet` `NAME-HASH`, so this needs no
     /// request.
     pub fn owns(&self, object: &ObjectMeta) -> bool {
         let Some(controller) = object.owner_references.iter().flatten().find(|it| it.controller == Some(true)) else {
             return false;
         };
-        if self.kind == "Deployment" && controller.kind == "ReplicaSet" {
-            let Some(hash) = object.labels.as_ref().and_then(|labels| labels.get("pod-template-hash")) else {
+        let hash_label = match self.kind.as_str() {
+            "Deployment" => Some("pod-template-hash"),
+            "Rollout" => Some(ROLLOUT_HASH),
+            _ => None,
+        };
+        if let Some(hash_label) = hash_label
+            && controller.kind == "ReplicaSet"
+        {
+            let Some(hash) = object.labels.as_ref().and_then(|labels| labels.get(hash_label)) else {
                 return false;
             };
             let start = crate::text::head(&self.name, MAX_NAME.saturating_sub(hash.len() + 1));

@@ -3,6 +3,8 @@
 #![allow(clippy::duplicated_attributes)]
 #![allow(dead_code, reason = "`KubeSchema` copies the spec, and with `remote` serde reads no field of the copy")]
 
+mod workloads;
+
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, SecondsFormat, Utc};
@@ -11,7 +13,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{Condition, Duration, Reason, SoakRun, checkpoint::RunPhase, names::label, status::condition::unobserved};
+use super::selector::{self, LabelSelector};
+use crate::{
+    Condition, Duration, Reason, SoakRun, checkpoint::RunPhase, names::label, status::condition::unobserved,
+    status::night::Night,
+};
 
 /// Maximum number of active runs that a schedule creates, and that its status lists.
 pub const MAX_ACTIVE: usize = 32;
@@ -127,8 +133,34 @@ pub struct SoakScheduleSpec {
     #[serde(default = "default_remembered")]
     #[schemars(range(max = 1_000))]
     pub remembered_runs: u32,
+    /// Labels of the workloads that each scheduled time tests, which is called a night. `{}` selects all. `runTemplate.spec.test` then has
+    /// no `workloadRef`, and the annotation `soak.dev/test` of a workload overrides its fields.
+    #[serde(default)]
+    #[schemars(schema_with = "selector::schema")]
+    pub workload_selector: Option<LabelSelector>,
+    /// Limits and message of each night. Requires `workloadSelector`.
+    pub night: Option<NightSpec>,
     /// Template for the runs.
     pub run_template: RunTemplate,
+}
+
+/// Limits and message of a night.
+#[serde_with::skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NightSpec {
+    /// Number of workloads that are tested at the same time, from 1 to 32. Defaults to 1.
+    #[schemars(range(min = 1, max = MAX_ACTIVE))]
+    pub parallelism: Option<u32>,
+    /// Time after the scheduled one at which the night ends and aborts its active tests, such as `10h`. At the latest, it ends at the next
+    /// scheduled time.
+    pub deadline: Option<Duration>,
+    /// URL at the end of the message, such as that of the site of `kubectl soak history`.
+    #[schemars(length(max = 512), regex(pattern = r"^https?://\S+$"))]
+    pub link: Option<String>,
+    /// Whether the message is sent only if a result differs from that of the previous night.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub notify_only_changes: bool,
 }
 
 const fn default_remembered() -> u32 {
@@ -278,6 +310,10 @@ pub struct SoakScheduleStatus {
     /// Index of the history, which `kubectl soak history` prints.
     #[serde(skip_serializing_if = "HistoryIndex::is_empty")]
     pub history: HistoryIndex,
+    /// Current or latest night of a schedule with `workloadSelector`.
+    pub night: Option<Night>,
+    /// ID of the latest night that a user has triggered.
+    pub observed_trigger: Option<String>,
 }
 
 impl SoakSchedule {
@@ -296,7 +332,12 @@ impl SoakSchedule {
 
     /// Returns the name of the run for a scheduled time. It depends only on that time, so that a crash can't create a second run.
     pub fn run_name(&self, scheduled_at: DateTime<Utc>) -> String {
-        format!("{}-{}", self.name_any(), scheduled_at.format("%Y%m%d%H%M"))
+        format!("{}-{}", self.name_any(), Self::time_in_name(scheduled_at))
+    }
+
+    /// Returns the end of that name.
+    pub fn time_in_name(scheduled_at: DateTime<Utc>) -> String {
+        scheduled_at.format("%Y%m%d%H%M").to_string()
     }
 
     /// Returns whether only a scheduled run may have that name.

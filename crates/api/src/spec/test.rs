@@ -12,7 +12,12 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{connection::KeyRef, load::MAX_RATE, owner::Owner, step::is_false};
+use super::{
+    connection::KeyRef,
+    load::{MAX_RATE, OAuth2},
+    owner::Owner,
+    step::is_false,
+};
 use crate::{Duration, records::digest, text};
 
 /// Name of the service account that the chart can create for tests, and of its `ClusterRole`.
@@ -42,21 +47,24 @@ pub struct TestSpec {
 }
 
 /// Kind of a workload.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
-#[allow(missing_docs, reason = "they are the kinds of Kubernetes")]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema, strum::Display,
+)]
+#[allow(missing_docs, reason = "they are the kinds of Kubernetes and of Argo Rollouts")]
 pub enum WorkloadKind {
     #[default]
     Deployment,
     StatefulSet,
     DaemonSet,
+    Rollout,
 }
 
-/// Deployment, `StatefulSet` or `DaemonSet`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+/// Deployment, `StatefulSet`, `DaemonSet`, or Rollout of Argo Rollouts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, KubeSchema)]
 pub struct WorkloadRef {
-    /// API version of the workload, which can only be `apps/v1`.
+    /// API version of the workload: `apps/v1` or `argoproj.io/v1alpha1`. Defaults to that of the kind.
     #[serde(default, rename = "apiVersion", skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = "^apps/v1$"))]
+    #[schemars(regex(pattern = "^(apps/v1|argoproj.io/v1alpha1)$"))]
     pub api_version: Option<String>,
     /// Kind of the workload.
     pub kind: WorkloadKind,
@@ -181,6 +189,9 @@ pub struct TestOptions {
     /// Key of a Secret with a bearer token for the requests of the load.
     #[arg(long, value_name = "SECRET/KEY", conflicts_with = "script", value_parser = parse_key)]
     pub token_from: Option<KeyRef>,
+    /// Client credentials with which the load gets and renews its token.
+    #[arg(skip)]
+    pub oauth2: Option<OAuth2>,
     /// Headers for the requests of the load, each with the key of a Secret that has its value.
     #[arg(long = "header-from", value_name = "NAME=SECRET/KEY", conflicts_with = "script")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -292,6 +303,11 @@ pub struct SecretHeader {
 }
 
 impl WorkloadRef {
+    /// Returns a reference without an API version.
+    pub fn new(kind: WorkloadKind, name: impl Into<String>) -> Self {
+        Self { api_version: None, kind, name: name.into() }
+    }
+
     /// Returns the workload as the owner of its pods.
     pub fn owner(&self) -> Owner {
         Owner { kind: self.kind.to_string(), name: self.name.clone() }
@@ -315,16 +331,16 @@ impl FromStr for WorkloadRef {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        use WorkloadKind::{DaemonSet, Deployment, StatefulSet};
-        const EXPECTED: &str = "must be deployment/NAME, statefulset/NAME or daemonset/NAME";
+        use WorkloadKind::{DaemonSet, Deployment, Rollout, StatefulSet};
+        const EXPECTED: &str = "must be deployment/NAME, statefulset/NAME, daemonset/NAME or rollout/NAME";
         let (given, name) = text.split_once('/').filter(|(_, name)| is_name(name)).ok_or(EXPECTED)?;
-        let given = given.strip_suffix(".apps").unwrap_or(given);
+        let given = given.strip_suffix(".apps").or(given.strip_suffix(".argoproj.io")).unwrap_or(given);
         let singular = given.strip_suffix('s').unwrap_or(given);
-        let (kind, _) = [(Deployment, "deploy"), (StatefulSet, "sts"), (DaemonSet, "ds")]
+        let (kind, _) = [(Deployment, "deploy"), (StatefulSet, "sts"), (DaemonSet, "ds"), (Rollout, "ro")]
             .into_iter()
             .find(|(kind, short)| kind.to_string().eq_ignore_ascii_case(singular) || *short == given)
             .ok_or(EXPECTED)?;
-        Ok(Self { api_version: None, kind, name: name.to_owned() })
+        Ok(Self::new(kind, name))
     }
 }
 

@@ -4,6 +4,7 @@
 
 pub mod condition;
 pub mod injection;
+pub mod night;
 pub mod run;
 pub mod search;
 pub mod test_plan;

@@ -72,6 +72,9 @@ pub struct TestPlan {
     /// Parts of the test that are left out.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOut>,
+    /// Probes, hooks and limits of the workload, and the options of the test. A history names their changes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
     /// Label that the namespace lacks, as `KEY=VALUE`. Without it, only a dry run is possible.
     pub required_label: Option<String>,
     /// Digest of the requests and the parts, for `spec.test.agreedPlan`.

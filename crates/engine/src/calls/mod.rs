@@ -57,15 +57,18 @@ impl<'a> Window<'a> {
         self.counts(dependency).map(field).min().unwrap_or(0)
     }
 
-    /// Returns the lowest traffic with each dependency that has any.
+    /// Returns the traffic with each dependency that has any.
     fn traffic(&self) -> BTreeMap<String, UsualTraffic> {
         let mut packets: BTreeMap<String, f64> = BTreeMap::new();
         for server in self.0.iter().flat_map(|sample| &sample.servers).filter(|it| it.counts.packets > 0) {
             *packets.entry(server.dependency()).or_default() += f64::from(server.counts.packets);
         }
         let describe = |(name, packets): (String, f64)| {
-            let traffic =
-                UsualTraffic { busy: self.least(&name, |it| it.busy), packets_per_second: packets / self.seconds() };
+            let traffic = UsualTraffic {
+                busy: self.least(&name, |it| it.busy),
+                peak: self.most(&name, CallCounts::in_use),
+                packets_per_second: packets / self.seconds(),
+            };
             (name, traffic)
         };
         packets.into_iter().map(describe).collect()

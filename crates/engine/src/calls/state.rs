@@ -7,10 +7,9 @@ use chrono::{DateTime, TimeDelta, Utc};
 use super::{Window, running, usual};
 use crate::{Context, loads::health::Symptom};
 use soak_api::{
-    checkpoint::UsualCalls,
+    checkpoint::{CallCounts, UsualCalls},
     findings::{PodState, PodStateKind},
 };
-use soak_plan::monitor::ContainerReadings;
 
 /// Time whose samples show the state.
 const RECENT: TimeDelta = TimeDelta::seconds(25);
@@ -18,8 +17,8 @@ const RECENT: TimeDelta = TimeDelta::seconds(25);
 const MIN_POOL: u32 = 4;
 const JUMP: u32 = 2;
 
-/// Returns the state that explains a symptom. `replaced_at` is the time at which the fault has deleted the pods of a dependency.
-pub(crate) fn find(symptom: &Symptom, replaced_at: Option<DateTime<Utc>>, context: &Context<'_>) -> Option<PodState> {
+/// Returns the state that explains a symptom. `is_replacement` says that the fault has deleted the pods of a dependency.
+pub(crate) fn find(symptom: &Symptom, is_replacement: bool, context: &Context<'_>) -> Option<PodState> {
     let status = context.run.status.as_ref()?;
     let mut all: Vec<PodState> = Vec::new();
     for (monitor, observation) in &context.observations.monitors {
@@ -27,7 +26,7 @@ pub(crate) fn find(symptom: &Symptom, replaced_at: Option<DateTime<Utc>>, contex
         for container in running(observation) {
             let Some(window) = Window::new(container, context.now - RECENT, DateTime::<Utc>::MAX_UTC) else { continue };
             let of_replacement =
-                replaced_at.and_then(|at| find_old_address(&window).or_else(|| find_flood(&window, container, at)));
+                if is_replacement { find_old_address(&window).or_else(|| find_flood(&window, usual)) } else { None };
             all.extend(of_replacement.or_else(|| find_silence(&window, usual, symptom)));
         }
     }
@@ -51,13 +50,11 @@ fn find_old_address(Window(samples): &Window<'_>) -> Option<PodState> {
     Some(PodState { kind: PodStateKind::OldAddress, dependency: address.to_string(), connections: None })
 }
 
-/// Finds the dependency whose connections in use have risen most since a time.
-fn find_flood(window: &Window<'_>, container: &ContainerReadings, since: DateTime<Utc>) -> Option<PodState> {
-    let before = Window::new(container, since - RECENT, since)?;
+/// Finds the dependency whose connections in use have risen most.
+fn find_flood(window: &Window<'_>, usual: &UsualCalls) -> Option<PodState> {
     let rise = |name: String| {
-        // A client closes the connection of a query that times out, so a flooded pool has many new ones.
-        let in_use = window.least(&name, |it| it.busy.saturating_add(it.new).min(it.open));
-        let earlier = before.most(&name, |it| it.busy.saturating_add(it.new).min(it.open));
+        let in_use = window.least(&name, CallCounts::in_use);
+        let earlier = usual.dependencies.get(&name).map_or(0, |traffic| traffic.peak);
         (in_use >= MIN_POOL.max(earlier.saturating_mul(JUMP))).then(|| (in_use - earlier, name))
     };
     let (_, dependency) = window.traffic().into_keys().filter_map(rise).max()?;

@@ -59,7 +59,7 @@ pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     }
 }
 
-/// Returns the lowest traffic of the dependencies that each pod has called in both halves of the time, or `None` without samples.
+/// Returns the traffic of the dependencies that each pod has called in both halves of the time, or `None` without samples.
 fn measure(observation: &MonitorObservation, until: DateTime<Utc>) -> Option<BTreeMap<String, UsualTraffic>> {
     let halves = |container: &ContainerReadings| {
         let windows = [until - HALF, until].map(|end| Window::new(container, end - HALF, end));
@@ -68,7 +68,7 @@ fn measure(observation: &MonitorObservation, until: DateTime<Utc>) -> Option<BTr
     let common = running(observation).flat_map(halves).reduce(|mut common, other| {
         common.retain(|name, own| {
             let Some(other) = other.get(name) else { return false };
-            own.busy = own.busy.min(other.busy);
+            (own.busy, own.peak) = (own.busy.min(other.busy), own.peak.max(other.peak));
             own.packets_per_second = own.packets_per_second.min(other.packets_per_second);
             true
         });

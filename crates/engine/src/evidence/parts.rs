@@ -91,7 +91,9 @@ fn follows_replacement(phase: &str, step: &StepPlan, context: &Context<'_>) -> b
     let is_uncertain = phases.any(|it| {
         test.part_of_phase(&it.name) == part && it.steps.iter().any(|step| step.experiment().uncertainty.is_some())
     });
-    matches!(part, PartKind::Experiment(kind) if kind.group() == ExperimentGroup::Pods) && !is_uncertain && step.repair.is_none()
+    matches!(part, PartKind::Experiment(kind) if kind.group() == ExperimentGroup::Pods)
+        && !is_uncertain
+        && step.repair.is_none()
 }
 
 /// Returns the result of a `sleep` step that has ended at a time. After a test has replaced the pods, it is `None` until the load is normal.

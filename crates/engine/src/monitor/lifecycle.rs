@@ -33,7 +33,7 @@ pub(super) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
             let follows_crash =
                 inspection.restarts > 0 && restarts.any(|it| it.is_injected && it.pod == inspection.pod);
             let own = Lifecycle {
-                start: if follows_crash { None } else { measured.start.clone() },
+                start: if follows_crash { None } else { measured.start },
                 runtime: inspection.runtime,
                 stop: measured.stop.filter(|stop| stop.awaited_until().is_none_or(has_result)),
                 oversized_heap: find_oversized_heap(inspection),

@@ -176,15 +176,15 @@ fn find_start_of_failure(
     context.observations.outages.ended_at().map_or(since, |at| since.max(at.min(context.now).trunc_subsecs(3)))
 }
 
-fn update_alerts(
+/// Returns the index of the rule and the subject of each condition that is true. The last rule is about the monitor itself.
+fn find_active_conditions(
     monitor: &MonitorPlan,
     observation: &MonitorObservation,
     status: &RunState,
-    alerts: &mut Alerts,
-    context: &mut Context<'_>,
-) {
+    context: &Context<'_>,
+) -> Vec<(usize, String, ActiveCondition)> {
     let (roles, monitor_failed) = (&status.roles, monitor.rules.len() - 1);
-    let mut active: Vec<(usize, String, ActiveCondition)> = Vec::new();
+    let mut active = Vec::new();
     if let Some((since, cause)) = &observation.error {
         let since = find_start_of_failure(monitor, *since, roles, context);
         active.push((
@@ -198,6 +198,18 @@ fn update_alerts(
         observation.is_known(*rule, subject) && is_on_current_cluster(monitor, roles, subject)
     });
     active.extend(current.map(|((rule, subject), it)| (*rule, subject.clone(), it.clone())));
+    active
+}
+
+fn update_alerts(
+    monitor: &MonitorPlan,
+    observation: &MonitorObservation,
+    status: &RunState,
+    alerts: &mut Alerts,
+    context: &mut Context<'_>,
+) {
+    let (roles, monitor_failed) = (&status.roles, monitor.rules.len() - 1);
+    let mut active = find_active_conditions(monitor, observation, status, context);
     let cluster =
         if monitor.is_watching() { resolve_cluster(monitor, roles).unwrap_or_default() } else { String::new() };
     for (rule, (subject, condition)) in take_missed_conditions(monitor, &cluster, observation, alerts, context) {

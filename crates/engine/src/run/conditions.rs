@@ -218,9 +218,10 @@ fn unreachable_cluster<'a>(
 /// Describes why a validated run has not started.
 fn describe_mutex_wait(status: &RunState) -> String {
     let Some(mutex) = &status.mutex else { return String::new() };
+    let names = mutex.names();
     mutex.holder.as_ref().map_or_else(
-        || format!("Acquiring mutex {}", mutex.name),
-        |holder| format!("Waiting for run {holder}, which holds mutex {}", mutex.name),
+        || format!("Acquiring mutex {}", names.join(" and ")),
+        |holder| format!("Waiting for run {holder}, which holds mutex {}", names.join(" or ")),
     )
 }
 

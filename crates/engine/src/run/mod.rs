@@ -186,7 +186,7 @@ fn prepare_attempt(digest: &str, status: &mut RunState, context: &mut Context<'_
             return false;
         }
         // The run still holds the mutex if the previous attempt was active until now.
-        let mutex = status.mutex.take().map(|mutex| MutexStatus { name: mutex.name, ..MutexStatus::default() });
+        let mutex = status.mutex.take().map(|mutex| MutexStatus { acquired_at: None, holder: None, ..mutex });
         // The next attempt may have no monitors or no object store.
         let mut conditions = std::mem::take(&mut status.conditions);
         conditions.retain(|it| ![condition_type::ALERTING, condition_type::RECORDS_STORED].contains(&&*it.type_));

@@ -26,6 +26,8 @@ const CHECK_INTERVAL: TimeDelta = TimeDelta::seconds(1);
 #[derive(Clone, Debug, PartialEq)]
 pub struct Planning {
     pub workload: WorkloadRef,
+    /// Name of the mutex in the spec.
+    pub mutex: Option<String>,
     pub obstacle: Option<Obstacle>,
 }
 
@@ -57,7 +59,7 @@ pub(crate) fn wait(planning: &Planning, status: &mut RunState, context: &mut Con
     let mutex = (!context.run.spec.dry_run).then(|| planning.workload.mutex());
     if status.termination.is_some() {
         store_summary_and_finish(status, context);
-    } else if mutex::acquire(mutex.as_ref(), status, context) {
+    } else if mutex::acquire_after(planning.mutex.as_ref(), mutex.as_ref(), status, context) {
         match &planning.obstacle {
             Some(Obstacle { reason, message, is_final }) if *is_final || context.run.spec.dry_run => {
                 terminate(status, reason, message, context);

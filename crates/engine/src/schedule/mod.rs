@@ -7,6 +7,8 @@
 //! This folder may use nothing of a run or an injection but their observations.
 
 mod history;
+mod night;
+mod results;
 mod runs;
 
 #[cfg(test)]
@@ -19,13 +21,18 @@ use soak_api::{
     ConditionStatus, Reason, SoakSchedule, SoakScheduleStatus,
     checkpoint::RunPhase,
     names::{condition_type, event},
-    spec::soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
+    spec::{
+        soakschedule::{ConcurrencyPolicy, History, MAX_ACTIVE, PendingRun},
+        test::WorkloadRef,
+    },
     status::condition,
     text,
 };
 use soak_plan::{ObjectEvent, ObjectEventType};
 
 pub use history::{StoredEntry, awaits_entry};
+pub use night::{NightObservation, TestObservation};
+pub use results::TestResult;
 pub use soak_plan::schedule::CronSchedule;
 
 /// Maximum clock skew between operators. `status.lastProcessedTime` is corrected if it is further in the future.
@@ -73,6 +80,7 @@ pub struct ScheduleObservation {
     pub stored_entry: Option<StoredEntry>,
     /// Error of the last attempt to store an entry, if only a user can end it.
     pub history_error: Option<Problem>,
+    pub night: NightObservation,
 }
 
 /// Operation to perform after the status is stored.
@@ -107,6 +115,12 @@ pub enum ScheduleEffect {
     },
     /// Delete the ConfigMaps of the history that the status doesn't list.
     DeleteUnlistedPages,
+    /// List the workloads for a night.
+    SelectWorkloads,
+    /// Create or update the schedule of a workload, and create its run of this night.
+    StartTest(WorkloadRef),
+    /// Send the message of the night.
+    Notify,
     EmitEvent(ObjectEvent),
 }
 
@@ -149,7 +163,9 @@ impl ScheduleMachine<'_> {
         self.update_runs();
         let spec = &self.schedule.spec;
         let cron_schedule = CronSchedule::parse(&spec.schedule, spec.time_zone.as_deref());
+        self.update_night(cron_schedule.as_ref().ok());
         let schedule_error = match &cron_schedule {
+            Ok(_) if self.schedule.parent().is_some() => None,
             Ok(cron_schedule) => self.process_scheduled_times(cron_schedule),
             Err(error) => {
                 self.status.pending_run = None;
@@ -157,6 +173,14 @@ impl ScheduleMachine<'_> {
                 Some(error.to_string())
             }
         };
+        if spec.workload_selector.is_some() && self.schedule.parent().is_none() {
+            self.process_trigger();
+        }
+        // A new night without a test ends at once.
+        if self.status.night.as_ref().is_some_and(|night| night.started_at == self.now) {
+            self.update_night(cron_schedule.as_ref().ok());
+        }
+        self.continue_night(cron_schedule.as_ref().ok());
         self.update_history();
         self.delete_old_runs();
         let generation = self.schedule.metadata.generation.unwrap_or(0);
@@ -230,6 +254,13 @@ impl ScheduleMachine<'_> {
                 self.wake(latest_start + TimeDelta::milliseconds(1));
             }
         }
+        if self.schedule.spec.workload_selector.is_some() {
+            if self.start_night(SoakSchedule::time_in_name(scheduled_at), Some(scheduled_at)) {
+                (self.status.last_processed_time, self.status.last_schedule_time) =
+                    (Some(scheduled_at), Some(scheduled_at));
+            }
+            return;
+        }
         let at = scheduled_at.to_rfc3339_opts(SecondsFormat::Secs, true);
         let problem = |reason: Reason, message| Some(Problem { reason, message });
         let name = self.schedule.run_name(scheduled_at);
@@ -291,6 +322,7 @@ impl ScheduleMachine<'_> {
             .as_ref()
             .or(creation_error)
             .or(validation_error)
+            .or(self.observation.night.error.as_ref())
             .or(self.observation.maintenance_error.as_ref())
             .or(self.observation.history_error.as_ref());
         let (value, reason, message) = if let Some(schedule_error) = schedule_error {
@@ -299,6 +331,8 @@ impl ScheduleMachine<'_> {
             (False, reason.clone(), message.clone())
         } else if !is_validated {
             (Unknown, Reason::Validating, "Validating the run template with a server-side dry run".to_owned())
+        } else if let Some(parent) = self.schedule.parent().filter(|_| !self.schedule.spec.suspend) {
+            (True, Reason::Scheduled, format!("Schedule {parent} starts the runs"))
         } else if self.schedule.spec.suspend {
             (True, Reason::Suspended, "No runs are created until spec.suspend is unset".to_owned())
         } else if let Some(Problem { reason, message }) = &self.wait_reason {

@@ -12,7 +12,7 @@ use soak_api::{
 
 /// Variables that map names to entries, each with the fields of an entry.
 const ENTRY_FIELDS: [(&str, &[&str]); 5] = [
-    ("steps", &["outputs", "state", "attempt", "reason", "exitCode"]),
+    ("steps", &["outputs", "state", "attempt", "reason", "exitCode", "finishedAt"]),
     ("phases", &["outcome", "attempt", "durationMilliseconds"]),
     ("monitors", &["samples", "minimum", "mean", "maximum", "alerts", "suspects"]),
     (

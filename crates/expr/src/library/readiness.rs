@@ -45,6 +45,12 @@ pub(crate) fn is_ready(object: &Value) -> bool {
             let desired = count("desiredNumberScheduled");
             count("numberAvailable") >= desired && (on_delete || count("updatedNumberScheduled") >= desired)
         }
+        ("argoproj.io", "Rollout") => {
+            // Its controller reports the generation as a string.
+            status["observedGeneration"].as_str() == Some(&generation.to_string())
+                && status["phase"] == "Healthy"
+                && all(&["replicas", "updatedReplicas", "availableReplicas"])
+        }
         ("apps", "ReplicaSet") | ("", "ReplicationController") => all(&["replicas", "availableReplicas"]),
         ("batch", "Job") => holds("Complete"),
         ("", "Pod") => status["phase"] == "Succeeded" || holds("Ready"),

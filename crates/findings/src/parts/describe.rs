@@ -10,6 +10,7 @@ use crate::{
     rules::wrong_responses,
     words::{counted, whole_seconds},
 };
+use soak_api::spec::test::WorkloadKind;
 use soak_api::{
     Reason, RequestFigure, advice,
     advice::TestOption,
@@ -300,6 +301,10 @@ impl<'a> Table<'a> {
         if steps.iter().any(|step| step.experiment().kind == Some(ExperimentKind::Restart) && step.fault().is_some()) {
             own.result
                 .push_str("; a tool removed the annotation of the restart, so the test evicted the pods one at a time");
+        }
+        if kind == PartKind::Experiment(ExperimentKind::Restart) && self.plan.workload_ref.kind == WorkloadKind::Rollout
+        {
+            own.result.push_str("; a Rollout evicts its pods first, so old and new pods didn't overlap");
         }
         self.is_final().then_some(own)
     }

@@ -32,7 +32,7 @@ const FILL_POOLS: &str = "fill-pools";
 /// Duration of a stall or a reset.
 const OUTAGE: Duration = Duration::from_secs(15);
 const SHORT_STALL: Duration = Duration::from_secs(3);
-/// Time in which a queue worker must notice dead connections. With the defaults of RabbitMQ, its heartbeats need up to three minutes.
+/// Time in which a queue worker must notice dead connections. With the defaults of `RabbitMQ`, its heartbeats need up to three minutes.
 const HEARTBEAT_TIME: Duration = Duration::from_secs(200);
 /// Time in which the load writes again after its pause, before the pods are replaced, in seconds.
 const WRITE_SECONDS: u64 = 15;

@@ -15,7 +15,7 @@ use soak_api::{
         connection::{KeyRef, RequestHeader, Tls, ValueSource},
         load::{
             self, GrpcLoad, GrpcRequest, HttpLoad, K6Load, Load, LoadAuth, LoadRequest, LoadSpec, LocustLoad,
-            MAX_CONNECTION_RATE, Protocol, RandomRange, TcpLoad, TcpRequest, Variable, WriteRequest, Writes,
+            MAX_CONNECTION_RATE, OAuth2, Protocol, RandomRange, TcpLoad, TcpRequest, Variable, WriteRequest, Writes,
             default_resources,
         },
     },
@@ -94,10 +94,9 @@ impl Builder<'_> {
         let lifetime = if *rate <= MAX_CONNECTION_RATE / 2 { 1 } else { 1_000 };
         let connection_lifetime = Some(Duration::from_millis(lifetime));
         let tls = traffic.has_tls.then(|| Tls { insecure_skip_verify: true, ..Tls::default() });
-        let auth = options
-            .token_from
-            .as_ref()
-            .map(|key| LoadAuth { bearer_token: Some(from_secret(key)), ..LoadAuth::default() });
+        let (bearer_token, oauth2) =
+            (options.token_from.as_ref().map(from_secret), options.oauth2.as_ref().map(as_text));
+        let auth = Some(LoadAuth { bearer_token, oauth2, basic: None }).filter(|auth| *auth != LoadAuth::default());
         let secret_headers = options.headers_from.iter().map(|it| RequestHeader {
             name: escape(&it.name),
             value: None,
@@ -219,8 +218,28 @@ fn header((name, value): &(String, String)) -> RequestHeader {
     RequestHeader { name: escape(name), value: Some(escape(value)), value_from: None }
 }
 
-fn from_secret(KeyRef { name, key }: &KeyRef) -> ValueSource {
-    ValueSource { secret_key_ref: Some(KeyRef { name: escape(name), key: escape(key) }), config_map_key_ref: None }
+fn from_secret(key: &KeyRef) -> ValueSource {
+    ValueSource { secret_key_ref: Some(escape_key(key)), config_map_key_ref: None }
+}
+
+fn escape_key(KeyRef { name, key }: &KeyRef) -> KeyRef {
+    KeyRef { name: escape(name), key: escape(key) }
+}
+
+/// Returns credentials in which no string is an expression.
+fn as_text(OAuth2 { token_url, client_id, client_id_from, client_secret_from, scopes, audience }: &OAuth2) -> OAuth2 {
+    let source = |source: &ValueSource| ValueSource {
+        secret_key_ref: source.secret_key_ref.as_ref().map(escape_key),
+        config_map_key_ref: source.config_map_key_ref.as_ref().map(escape_key),
+    };
+    OAuth2 {
+        token_url: escape(token_url),
+        client_id: client_id.as_deref().map(escape),
+        client_id_from: client_id_from.as_ref().map(source),
+        client_secret_from: source(client_secret_from),
+        scopes: scopes.iter().map(|scope| escape(scope)).collect(),
+        audience: audience.as_deref().map(escape),
+    }
 }
 
 fn variable(name: &str, varying: &Varying) -> Variable {

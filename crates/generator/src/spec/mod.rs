@@ -125,7 +125,7 @@ impl Builder<'_> {
 
 fn refer_to(workload: &Workload) -> ResourceRef {
     ResourceRef {
-        api_version: "apps/v1".into(),
+        api_version: workload.owner().api_version().into(),
         kind: workload.kind.to_string(),
         name: workload.name.clone(),
         namespace: None,

@@ -251,7 +251,7 @@ fn watch_for(name: &str, object: ResourceRef, alert: AlertRule) -> Monitor {
 /// Returns the CEL condition on a workload that is true while its controller fails to create a pod.
 const fn lacks_pods(kind: WorkloadKind) -> &'static str {
     match kind {
-        WorkloadKind::Deployment => {
+        WorkloadKind::Deployment | WorkloadKind::Rollout => {
             "object != null && object.?status.?conditions.orValue([]).exists(c, c.type == 'ReplicaFailure' && c.status == 'True')"
         }
         // The other kinds have no such condition. They have a reason to wait only while one of their pods isn't available.

@@ -6,7 +6,7 @@ use super::{
     Builder, LOAD, escape,
     steps::{self, IS_READY, calm_phase, phase, sleep},
 };
-use crate::{Design, neighbors::OwnService};
+use crate::{Design, WorkloadKind, neighbors::OwnService};
 use soak_api::{
     Duration, Phase, Step,
     findings::ExperimentKind,
@@ -129,8 +129,11 @@ impl Builder<'_> {
 
     /// Returns the steps of a rollout. If a tool removes its annotation, the old pods stay, so a test then evicts them.
     fn restart(&self, name: &str) -> Vec<Step> {
-        let start = steps::restart(name, self.workload_ref(), "${cycle.number}");
         let mut wait = steps::wait("restarted", steps::until(self.workload_ref(), IS_READY), None);
+        if self.design.workload.kind == WorkloadKind::Rollout {
+            return steps::restart_rollout(name, self.workload_ref()).into_iter().chain([wait]).collect();
+        }
+        let start = steps::restart(name, self.workload_ref(), "${cycle.number}");
         if !self.design.setting.author.has_test() {
             return vec![start, wait];
         }

@@ -54,3 +54,10 @@ pub(super) fn restart(name: &str, object_ref: ResourceRef, occasion: &str) -> St
     let patch = PatchStep { object_ref, patch, ..PatchStep::default() };
     step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })
 }
+
+/// Returns the steps that make a Rollout evict the pods that are older than now.
+pub(super) fn restart_rollout(name: &str, object_ref: ResourceRef) -> [Step; 2] {
+    let patch = json!({"spec": {"restartAt": "${steps.now.finishedAt}"}});
+    let patch = PatchStep { object_ref, patch, ..PatchStep::default() };
+    [sleep("now", 1), step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })]
+}

@@ -85,7 +85,7 @@ pub fn accounts(object: &Value, templates: &Templates, target: &Target) -> Resul
             vec![for_run(&run, "spec.runSpec.")?]
         }
         Some("SoakSchedule") => {
-            let schedule: SoakScheduleSpec = parse(spec)?;
+            let schedule = soak_generator::fleet::with_any_workload(parse::<SoakScheduleSpec>(spec)?)?;
             let mut run = schedule.run_template.spec.as_object().cloned().unwrap_or_default();
             run.entry("serviceAccountName").or_insert_with(|| schedule.service_account_name.clone().into());
             let own = account(schedule.service_account_name.clone(), permissions::for_schedule(&schedule));

@@ -89,7 +89,7 @@ pub(super) enum Command {
 /// Commands that need a cluster.
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
-    /// Test a Deployment, StatefulSet or DaemonSet under load and with faults, or gate its release. Prints the findings, and writes a report.
+    /// Test one workload or all under load and with faults, or gate a release. Prints the findings, and writes a report.
     Test(Box<super::test::Options>),
     /// Print the soak of `test` as a manifest for Git, with its service account and roles. It changes nothing in the cluster.
     Init(Box<InitOptions>),
@@ -198,7 +198,7 @@ pub(super) enum ClusterCommand {
         #[command(flatten)]
         wait: WaitOptions,
     },
-    /// Create a run of a schedule now.
+    /// Create a run of a schedule now, or start the night of one with a selector.
     Trigger {
         /// Name of the schedule.
         schedule: String,
@@ -361,7 +361,7 @@ pub(super) struct HistoryOptions {
 #[derive(Debug, Args)]
 #[command(mut_args = check_values)]
 pub(super) struct InitOptions {
-    /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
+    /// Workload as KIND/NAME, such as deployment/shop, statefulset/db, daemonset/agent or rollout/shop.
     pub(super) workload: WorkloadRef,
     #[command(flatten)]
     pub(super) shape: Shape,

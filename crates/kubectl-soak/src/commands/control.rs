@@ -77,6 +77,15 @@ pub(super) enum Style {
     Test {
         is_verbose: bool,
     },
+    /// One of several tests, whose caller prints the result.
+    Quiet,
+}
+
+impl Style {
+    /// Returns whether each change of the status gets a line.
+    pub(super) const fn shows_status(self) -> bool {
+        matches!(self, Self::Wait | Self::Test { is_verbose: true })
+    }
 }
 
 /// Waits for the end of a run, and returns the exit code of its verdict. Writes a report if a directory is given.
@@ -87,9 +96,8 @@ pub(super) async fn wait_for_verdict(
     report: Option<PathBuf>,
     style: Style,
 ) -> Result<ExitCode, CliError> {
-    let (mut transcript, shows_status) =
-        (Transcript::new(progress::is_visible()), style != Style::Test { is_verbose: false });
-    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std), shows_status, &mut transcript).await;
+    let mut transcript = Transcript::new(progress::is_visible());
+    let finished = wait::wait(cluster, run, timeout.map(Duration::as_std), style, &mut transcript).await;
     let records = match (&finished, &report) {
         (Err(_), None) => None,
         (Err(_), Some(_)) => Box::pin(read_report_records(cluster, run, None)).await.ok(),
@@ -103,21 +111,25 @@ pub(super) async fn wait_for_verdict(
     };
     if let Some(records) = &records {
         let mut document = report::create_report(records, None);
-        transcript.finish(&document, records).iter().for_each(|line| warn_styled(line));
+        if style != Style::Quiet {
+            transcript.finish(&document, records).iter().for_each(|line| warn_styled(line));
+        }
         if let Some(directory) = &report {
             // After a timeout, the report describes the cycles until now, and its failure must not hide the timeout.
             let written =
                 write_files_of_report(Source::Cluster(cluster), &mut document, (records, None), directory).await;
             match written {
-                Ok(paths) if shows_status => print_paths(&paths)?,
+                Ok(paths) if style.shows_status() => print_paths(&paths)?,
+                Ok(_) if style == Style::Quiet => {}
                 Ok(_) => warn(format_args!("Report: {}", directory.join("report.html").display())),
                 Err(error) if finished.is_ok() => return Err(error),
                 Err(_) => {}
             }
         }
-        match transcript::closing_line(&document, records).filter(|_| style != Style::Wait) {
-            Some(line) => warn_styled(&line),
-            None => print_cause(&document),
+        match (style, transcript::closing_line(&document, records)) {
+            (Style::Quiet, _) => {}
+            (Style::Test { .. }, Some(line)) => warn_styled(&line),
+            _ => print_cause(&document),
         }
     }
     Ok(ExitCode::from(verdict_code(&finished?.status.unwrap_or_default())))
@@ -163,7 +175,10 @@ pub(super) fn write_files(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRe
     print_paths(&write_quietly(output, files)?)
 }
 
-fn write_quietly(output: &Path, files: Vec<(impl AsRef<Path>, impl AsRef<[u8]>)>) -> Result<Vec<PathBuf>, CliError> {
+pub(super) fn write_quietly(
+    output: &Path,
+    files: Vec<(impl AsRef<Path>, impl AsRef<[u8]>)>,
+) -> Result<Vec<PathBuf>, CliError> {
     let failed = |path: PathBuf| move |source| CliError::Write { path, source };
     fs::create_dir_all(output).map_err(failed(output.to_owned()))?;
     let mut paths = Vec::new();

@@ -18,6 +18,7 @@ mod get;
 mod input_tests;
 mod logs;
 mod news;
+mod night;
 mod rbac;
 mod records;
 mod remaining;
@@ -62,7 +63,10 @@ pub fn main(arguments: Arguments) -> ExitCode {
         Err(CliError::OutputClosed) => ExitCode::SUCCESS,
         Err(error) => {
             warn(format_args!("error: {error}"));
-            if matches!(error, CliError::NotFinished(_) | CliError::SearchNotFinished(_)) {
+            if matches!(
+                error,
+                CliError::NotFinished(_) | CliError::SearchNotFinished(_) | CliError::NightNotFinished(_)
+            ) {
                 ExitCode::from(TIMEOUT)
             } else {
                 ExitCode::FAILURE
@@ -160,7 +164,11 @@ async fn run_on_cluster(command: ClusterCommand, cluster: &Cluster) -> Result<Ex
             started(cluster, &run, "restarted", wait).await
         }
         ClusterCommand::Trigger { schedule, name, wait } => {
-            let name = cluster.trigger(&schedule, name).await?;
+            let found = cluster.get_schedule(&schedule).await?;
+            if found.spec.workload_selector.is_some() {
+                return Box::pin(night::trigger(cluster, &found, name.as_deref(), wait)).await;
+            }
+            let name = cluster.trigger(&found, name).await?;
             started(cluster, &name, "created", wait).await
         }
         ClusterCommand::ResetBaseline { schedule } => results::history::reset_baseline(cluster, &schedule).await,

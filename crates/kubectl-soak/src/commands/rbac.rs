@@ -21,7 +21,7 @@ use crate::{
 };
 use soak_api::{
     SoakRunSpec, SoakTemplate,
-    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT},
+    spec::test::{SCHEDULER_ACCOUNT, TEST_ACCOUNT, TestSpec},
 };
 use soak_generator::{Setting, Soak, yaml};
 use soak_net::cluster::access::{Permission, missing_permissions};
@@ -92,7 +92,8 @@ async fn print_short_form(cluster: &Cluster, options: &InitOptions) -> Result<Ex
     if let Some(Err(error)) = schedule.as_deref().map(|schedule| CronSchedule::parse(schedule, None)) {
         return Err(CliError::InvalidWorkload(format!("--schedule: {}", error.problem)));
     }
-    let form = ShortForm::read(cluster, workload, shape, Source::Service).await?;
+    let test = TestSpec { workload_ref: workload.clone(), options: shape.options.clone(), ..TestSpec::default() };
+    let form = ShortForm::read(cluster, test, shape, Source::Service).await?;
     let (name, namespace) = (soak_generator::short_name(&workload.name, None), cluster.namespace());
     let config_map = format!("soak-{name}");
     let test = Some(form.with_config_map(&config_map).into());

@@ -19,6 +19,12 @@ impl ScheduledRuns {
     pub(super) async fn read(cluster: &Cluster, name: &str) -> Result<Self, CliError> {
         let found = cluster.api::<SoakSchedule>().get_opt(name).await.map_err(CliError::api)?;
         let schedule = found.ok_or_else(|| cluster.not_found("soakschedules", name))?;
+        if schedule.spec.workload_selector.is_some() {
+            let problem = format!(
+                "schedule {name} tests several workloads; name the schedule of one, which kubectl soak history {name} lists"
+            );
+            return Err(CliError::InvalidRun(problem));
+        }
         let mut run = schedule.run(name, None);
         let template = match run["spec"]["templateRef"]["name"].as_str() {
             Some(name) => Some(cluster.api::<SoakTemplate>().get(name).await.map_err(CliError::api)?.spec),

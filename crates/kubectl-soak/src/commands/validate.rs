@@ -159,7 +159,7 @@ pub fn print_warnings(run: &Value) {
 
 /// Checks a schedule and the run that it creates.
 fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
-    let schedule: SoakSchedule = match serde_json::from_value(object.clone()) {
+    let mut schedule: SoakSchedule = match serde_json::from_value(object.clone()) {
         Ok(schedule) => schedule,
         Err(error) => return vec![PlanError::new("spec", error.to_string())],
     };
@@ -169,6 +169,10 @@ fn check_schedule(object: &Value, templates: &Templates) -> Vec<PlanError> {
         Ok(_) => problems
             .push(PlanError::new("spec.schedule", "the schedule never matches a date; check the day of the month")),
         Err(error) => problems.push(error),
+    }
+    match soak_generator::fleet::with_any_workload(schedule.spec) {
+        Ok(spec) => schedule.spec = spec,
+        Err(error) => return [problems, vec![error]].concat(),
     }
     let run = schedule.run(&schedule.run_name(clock::now()), None);
     problems.extend(

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, pin::pin, time::Duration};
 use chrono::Utc;
 use futures::StreamExt;
 
+use super::control::Style;
 use super::{
     delays::Delays,
     news::News,
@@ -32,21 +33,23 @@ pub(super) async fn wait(
     cluster: &Cluster,
     name: &str,
     timeout: Option<Duration>,
-    shows_status: bool,
+    style: Style,
     transcript: &mut Transcript,
 ) -> Result<SoakRun, CliError> {
     let (mut printed, mut news, mut delays) = (String::new(), News::default(), Delays::default());
     let finished = follow(cluster, name, async |run| {
         let (status, now) = (run.status.clone().unwrap_or_default(), Utc::now());
         if status.test_plan.is_some() {
-            let delays = delays.find(cluster, run, &status).await;
-            transcript.update(&status, &delays, now).iter().for_each(|line| warn_styled(line));
+            if style != Style::Quiet {
+                let delays = delays.find(cluster, run, &status).await;
+                transcript.update(&status, &delays, now).iter().for_each(|line| warn_styled(line));
+            }
             progress::show(&transcript::describe_activity(&status, now));
         } else {
             news.lines(&status).iter().for_each(|line| warn_styled(&soak_api::text::printable(line)));
         }
         let line = progress(&status);
-        if shows_status && line != printed {
+        if style.shows_status() && line != printed {
             print(&format!(
                 "{line}
 "
@@ -167,7 +170,7 @@ mod tests {
     async fn wait_ignores_result_of_previous_run_attempt() {
         let status = |phase: &str, token: &str| json!({"phase": phase, "rerunToken": token, "progress": "1/1"});
         let cluster = cluster(&[status("Succeeded", "1"), status("Running", "2"), status("Failed", "2")]);
-        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20)), true, &mut Transcript::default())
+        let status = wait(&cluster, "nightly", Some(Duration::from_secs(20)), Style::Wait, &mut Transcript::default())
             .await
             .unwrap()
             .status
@@ -185,7 +188,7 @@ mod tests {
             std::future::ready(Response::builder().status(code).body(Body::from(body.to_string().into_bytes())))
         };
         let cluster = Cluster::new(Client::new(tower::service_fn(serve), "team"), "team");
-        let error = wait(&cluster, "nightly", Some(Duration::from_hours(1)), true, &mut Transcript::default())
+        let error = wait(&cluster, "nightly", Some(Duration::from_hours(1)), Style::Wait, &mut Transcript::default())
             .await
             .unwrap_err()
             .to_string();

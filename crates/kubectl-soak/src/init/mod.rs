@@ -8,12 +8,20 @@ mod short_form;
 
 use std::path::PathBuf;
 
+use serde_json::json;
+
 use crate::{
     cluster::{Cluster, ClusterError},
     error::CliError,
 };
-use soak_api::spec::test::{TestOptions, WorkloadRef};
-use soak_generator::{Refusal, Script, Tool, Workload, openapi::Document};
+use soak_api::{
+    advice::Author,
+    spec::{
+        connection::KeyRef,
+        test::{TestOptions, WorkloadRef},
+    },
+};
+use soak_generator::{Refusal, Script, Tool, Workload, annotation::Defaults, openapi::Document};
 use soak_survey::{Limits, Reader, Survey, SurveyError};
 
 pub use short_form::{ShortForm, Source};
@@ -46,6 +54,19 @@ pub fn check_values(argument: clap::Arg) -> clap::Arg {
 }
 
 impl Shape {
+    /// Returns the options that the annotation of a workload completes. [`ShortForm`] later fills in the sources of the files.
+    pub fn defaults(&self, is_shared: bool) -> Defaults {
+        let mut fields = json!(self.options).as_object().cloned().unwrap_or_default();
+        for (name, is_given) in
+            [("openapi", self.openapi.is_some()), ("k6", self.k6.is_some()), ("locust", self.locust.is_some())]
+        {
+            if is_given {
+                fields.insert(name.into(), json!({"configMapKeyRef": KeyRef::default()}));
+            }
+        }
+        Defaults { fields, author: Author::Command, is_shared }
+    }
+
     /// Reads the workload and the files. `operator_arguments` are those that the user can see.
     pub async fn read(
         &self,

@@ -6,7 +6,7 @@ use super::{Shape, openapi};
 use crate::{cluster::Cluster, error::CliError};
 use soak_api::spec::{
     connection::KeyRef,
-    test::{OpenApiSource, ScriptSource, TestSpec, WorkloadRef},
+    test::{OpenApiSource, ScriptSource, TestSpec},
 };
 use soak_generator::Tool;
 
@@ -29,18 +29,13 @@ pub struct ShortForm {
 }
 
 impl ShortForm {
-    pub async fn read(
-        cluster: &Cluster,
-        workload: &WorkloadRef,
-        shape: &Shape,
-        source: Source,
-    ) -> Result<Self, CliError> {
-        soak_generator::check_options(&shape.options)?;
-        let mut test =
-            TestSpec { workload_ref: workload.clone(), options: shape.options.clone(), ..TestSpec::default() };
+    /// Replaces the sources of a test with the files that a command names.
+    pub async fn read(cluster: &Cluster, mut test: TestSpec, shape: &Shape, source: Source) -> Result<Self, CliError> {
+        soak_generator::check_options(&test.options)?;
+        let shape = &Shape { options: test.options.clone(), ..shape.clone() };
         let mut files = BTreeMap::new();
         let in_config_map = |key: &str| KeyRef { name: String::new(), key: key.into() };
-        if let Some(document) = shape.read_openapi(cluster, workload).await? {
+        if let Some(document) = shape.read_openapi(cluster, &test.workload_ref).await? {
             let path = shape.openapi.clone().filter(|it| source == Source::Service && openapi::is_path_of_service(it));
             if path.is_none() {
                 let (reduced, options) = soak_generator::openapi::reduce(&document, &shape.options)?;
@@ -62,7 +57,9 @@ impl ShortForm {
     pub fn with_config_map(&self, name: &str) -> TestSpec {
         let mut test = self.test.clone();
         let scripts = [&mut test.k6, &mut test.locust].into_iter().flatten().map(|it| &mut it.config_map_key_ref);
-        for key in scripts.chain(test.openapi.as_mut().and_then(|it| it.config_map_key_ref.as_mut())) {
+        let keys = scripts.chain(test.openapi.as_mut().and_then(|it| it.config_map_key_ref.as_mut()));
+        // The annotation of the workload can name an existing ConfigMap.
+        for key in keys.filter(|key| key.name.is_empty()) {
             name.clone_into(&mut key.name);
         }
         test

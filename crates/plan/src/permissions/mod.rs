@@ -130,6 +130,9 @@ pub fn for_schedule(spec: &SoakScheduleSpec) -> Requirements {
     if spec.concurrency_policy == ConcurrencyPolicy::Replace {
         found.collector("spec.concurrencyPolicy", "", &scope).add(&["patch"], &runs);
     }
+    if spec.workload_selector.is_some() {
+        test::add_for_selector(&mut found.collector("spec.workloadSelector", "", &scope));
+    }
     found
 }
 
@@ -157,7 +160,7 @@ fn add_monitor(collector: &mut Collector<'_>, monitor: &MonitorPlan) {
         Source::PodHealth(it) => {
             collector.add(WATCH, &pods);
             if let Some(owner) = it.owner.as_ref().filter(|_| it.watch_changes) {
-                collector.add(WATCH, &Objects::of("apps/v1", &owner.kind).in_namespace(&fields["namespace"]));
+                collector.add(WATCH, &Objects::of(owner.api_version(), &owner.kind).in_namespace(&fields["namespace"]));
                 for objects in [Objects::of("v1", "Service"), own_kind("FailureInjection")] {
                     let necessity =
                         Necessity::Optional("the restarts and faults of dependencies count against the service");

@@ -56,10 +56,10 @@ pub enum Effect {
     },
     /// Delete an object that a step created, if it still belongs to the run.
     DeleteObject(TrackedObject),
-    /// Acquire the mutex with this name, unless another active run holds it.
-    AcquireMutex(String),
-    /// Release the mutex with this name, if the run holds it.
-    ReleaseMutex(String),
+    /// Acquire the mutexes with these names in their order, until another active run holds one.
+    AcquireMutex(Vec<String>),
+    /// Release those of the mutexes with these names that the run holds.
+    ReleaseMutex(Vec<String>),
     /// Check whether the cluster with this name responds.
     CheckCluster(String),
     /// Evaluate the monitor with this name once. The engine needs its state at this time or later.

@@ -29,6 +29,7 @@ pub(super) const NOTIFICATION_FIELDS: (&str, &[&str]) = (
         "omitted",
         "text",
         "escapedText",
+        "workload",
     ],
 );
 

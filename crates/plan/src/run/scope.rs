@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use chrono::SecondsFormat;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
@@ -66,8 +67,12 @@ fn setup_steps(plan: &Plan, status: &RunState) -> Map<String, Value> {
     planned.map(|step| (step.path.clone(), skipped_step())).chain(finished).collect()
 }
 
-fn step_variable(StepStatus { outputs, state, attempt, reason, exit_code, .. }: &StepStatus) -> Value {
-    json!({"outputs": outputs, "state": state, "attempt": attempt, "reason": reason, "exitCode": exit_code})
+fn step_variable(StepStatus { outputs, state, attempt, reason, exit_code, finished_at, .. }: &StepStatus) -> Value {
+    // The times of Kubernetes have no fraction.
+    let finished_at = finished_at.map(|at| at.to_rfc3339_opts(SecondsFormat::Secs, true));
+    json!({
+        "outputs": outputs, "state": state, "attempt": attempt, "reason": reason, "exitCode": exit_code, "finishedAt": finished_at,
+    })
 }
 
 fn skipped_step() -> Value {

@@ -18,7 +18,6 @@ pub fn check_fields(spec: &SoakRunSpec) -> Result<(), PlanError> {
         ("cycles", spec.cycles.is_some(), "use test.duration"),
         ("duration", spec.duration.is_some(), "use test.duration"),
         ("failurePolicy", policy != FailurePolicy::default(), "use test.failFast"),
-        ("mutex", spec.mutex.is_some(), "a test already holds one for its workload"),
         ("setup", !spec.setup.is_empty(), EDIT),
         ("phases", !spec.phases.is_empty(), EDIT),
         ("injections", !spec.injections.is_empty(), "use test.faults"),

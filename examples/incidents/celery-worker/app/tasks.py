@@ -6,10 +6,12 @@ import logging
 import os
 import random
 import time
+from collections.abc import Callable
+from contextlib import suppress
 from functools import partialmethod
 
 from celery import Celery
-from kombu import Connection
+from kombu import Connection, Message
 from redis import BlockingConnectionPool, Redis, RedisError
 
 FIXED = os.environ.get("VARIANT") == "fixed"
@@ -25,7 +27,20 @@ store = Redis(
 )
 app = Celery("tasks", broker=REDIS_URL)
 
+
+def if_connected(method: Callable[..., None]) -> Callable[..., None]:
+    """Keeps the worker alive if it uses a channel after its connection was lost. kombu then raises an AttributeError."""
+
+    def call(*args: object, **kwargs: object) -> None:
+        with suppress(AttributeError):
+            method(*args, **kwargs)
+
+    return call
+
+
 if FIXED:
+    Message.ack = if_connected(Message.ack)
+    Connection.maybe_close_channel = if_connected(Connection.maybe_close_channel)
     # The pause between reconnects grows to 30 seconds, and Celery has no setting for it.
     Connection.ensure_connection = partialmethod(Connection.ensure_connection, interval_step=0)
     app.conf.update(

@@ -37,7 +37,7 @@ pub enum ResolveError {
     /// The template or a permission is missing.
     Missing(ObjectEvent),
     /// The test has no plan yet.
-    Planning(Planning),
+    Planning(Box<Planning>),
     /// The template or the spec is invalid.
     Invalid(PlanError),
     /// The API server rejected a request or did not respond.

@@ -97,7 +97,7 @@ pub fn poll(
     run: &SoakRun,
     (spec, test): (&SoakRunSpec, &TestSpec),
     cache: &Arc<RunCache>,
-) -> Result<Arc<Planned>, Planning> {
+) -> Result<Arc<Planned>, Box<Planning>> {
     let (attempt, workload) = (soak_engine::run_attempt(run), test.workload_ref.clone());
     let status = run.status.as_ref().filter(|status| status.attempt == attempt && status.started_at.is_none());
     let mutex = status.and_then(|status| status.mutex.as_ref()).filter(|it| it.name == workload.mutex());
@@ -116,7 +116,7 @@ pub fn poll(
         let run = SoakRun { metadata: run.metadata.clone(), spec: spec.clone(), status: None };
         start(ctx.clone(), run, attempt, cache.clone());
     }
-    Err(Planning { workload, obstacle })
+    Err(Box::new(Planning { workload, mutex: spec.mutex.as_ref().map(|mutex| mutex.name.clone()), obstacle }))
 }
 
 fn start(ctx: Arc<RunContext>, run: SoakRun, attempt: u32, cache: Arc<RunCache>) {

@@ -287,6 +287,7 @@ fn with_node() -> Result<()> {
 
 fn manifests(filter: Option<&str>) -> Result<()> {
     tools::debian("lua5.1")?;
+    tools::debian("jq")?;
     let environment = [
         ("SOAK_TEST_HELM", text(&tools::path("helm")?)),
         ("SOAK_TEST_KUBECTL", text(&tools::path("kubectl")?)),

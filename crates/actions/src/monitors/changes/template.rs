@@ -33,6 +33,10 @@ pub(super) fn describe(workload: &DynamicObject) -> WorkloadState {
         state.images.insert(name.into(), text::cut(image.as_str().unwrap_or_default(), text::MESSAGE));
     }
     add("the spec of its pods".into(), &pod.into());
+    // The template of such a Rollout is in a Deployment.
+    if spec["workloadRef"].is_object() {
+        add("its template".into(), &workload.data["status"]["currentPodHash"]);
+    }
     state
 }
 

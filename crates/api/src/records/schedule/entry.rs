@@ -59,6 +59,9 @@ pub struct HistoryEntry {
     pub images: Vec<String>,
     /// Digests of the environment variables of the workloads in the last snapshot. Unset if they are unknown.
     pub variables: Option<BTreeMap<String, String>>,
+    /// Probes, hooks and limits of a test's workload, and the options of that test. Empty if they are unknown.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
     /// Failures that explain a failed run. Unset in the entries of older releases.
     pub causes: Option<EntryCauses>,
     /// Place of the records. Unset for ConfigMaps, which are deleted with the run.
@@ -105,6 +108,7 @@ impl From<&SummaryRecord> for HistoryEntry {
             environment: Some(summary.environment.clone()).filter(|it| *it != Environment::default()),
             images: summary.tested_images(),
             variables: find_variables(summary),
+            settings: summary.test.as_ref().map_or_default(|plan| plan.settings.clone()),
             causes: EntryCauses::of(summary),
             object_store: None,
         }

@@ -60,6 +60,8 @@ pub enum InputKind {
     Image,
     /// Environment variable of a workload in `spec.snapshots`. Its values are digests.
     Variable,
+    /// Probe, hook or limit of a tested workload, or option of its test.
+    Setting,
 }
 
 /// Input that differs between two runs.
@@ -68,7 +70,7 @@ pub enum InputKind {
 pub struct InputChange {
     /// Type of the input.
     pub kind: InputKind,
-    /// Name of the parameter, repository of the image, or `WORKLOAD/CONTAINER/NAME` of the variable.
+    /// Name of the parameter, repository of the image, name of the setting, or `WORKLOAD/CONTAINER/NAME` of the variable.
     pub name: String,
     /// Value or tag in the earlier run. Unset if the input is new.
     pub before: Option<String>,
@@ -153,7 +155,7 @@ impl Recurrence {
 }
 
 impl InputChange {
-    /// Returns the parameters, images and environment variables that differ. Inputs that one of the runs has not recorded don't count.
+    /// Returns the parameters, images, environment variables and settings that differ. Inputs that one of the runs has not recorded don't count.
     pub fn between(earlier: &HistoryEntry, later: &HistoryEntry) -> Vec<Self> {
         let mut changes = Vec::new();
         if let (Some(earlier), Some(later)) = (&earlier.environment, &later.environment) {
@@ -165,6 +167,9 @@ impl InputChange {
         }
         if let (Some(earlier), Some(later)) = (&earlier.variables, &later.variables) {
             changes.extend(Self::compare(InputKind::Variable, earlier, later));
+        }
+        if !earlier.settings.is_empty() && !later.settings.is_empty() {
+            changes.extend(Self::compare(InputKind::Setting, &earlier.settings, &later.settings));
         }
         changes
     }
@@ -181,8 +186,9 @@ impl InputChange {
     /// Returns a text such as `parameter version from 1.7 to 1.8`.
     pub fn describe(&self) -> String {
         let kind = match self.kind {
-            InputKind::Parameter => "parameter",
-            InputKind::Image => "image",
+            InputKind::Parameter => "parameter ",
+            InputKind::Image => "image ",
+            InputKind::Setting => "",
             InputKind::Variable if self.before.is_none() => return format!("new variable {}", self.name),
             InputKind::Variable if self.after.is_none() => return format!("removed variable {}", self.name),
             InputKind::Variable => return format!("value of the variable {}", self.name),
@@ -192,7 +198,7 @@ impl InputChange {
             Some("") => "empty",
             Some(value) => value,
         });
-        format!("{kind} {} from {before} to {after}", self.name)
+        format!("{kind}{} from {before} to {after}", self.name)
     }
 }
 

@@ -31,6 +31,7 @@ impl TestOptions {
             replace_dependency: _,
             fail_fast: _,
             strict: _,
+            oauth2: _,
             new_image,
             accept,
             container,

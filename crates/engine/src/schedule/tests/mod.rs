@@ -3,6 +3,7 @@
 mod cases;
 mod deadlines;
 mod history;
+mod nights;
 mod properties;
 
 use serde_json::{Value, json};

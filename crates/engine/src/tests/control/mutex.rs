@@ -28,7 +28,7 @@ fn mutex_is_held_until_last_pod_has_terminated() {
     }
     for (pods, released) in [(pods, false), (Vec::new(), true)] {
         let decision = world.decide(&Observations { pods, ..world.observe() });
-        assert_eq!(decision.effects.contains(&Effect::ReleaseMutex("hubs".into())), released);
+        assert_eq!(decision.effects.contains(&Effect::ReleaseMutex(vec!["hubs".into()])), released);
     }
 }
 

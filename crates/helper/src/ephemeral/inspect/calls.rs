@@ -115,7 +115,7 @@ fn read_family(family: u8, socket_id: SocketId, all: &mut Vec<Socket>) -> io::Re
             let message = NetlinkMessage::<SockDiagMessage>::deserialize(rest).map_err(io::Error::other)?;
             match message.payload {
                 NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(response)) => {
-                    all.push(Socket::from(&*response))
+                    all.push(Socket::from(&*response));
                 }
                 NetlinkPayload::Error(error) => return Err(error.into()),
                 _ => return Ok(()),

@@ -7,7 +7,7 @@ use std::{
 };
 
 use chrono::SecondsFormat;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
@@ -15,10 +15,17 @@ use super::Source;
 use crate::{
     archive::Archive,
     cluster::{Cluster, ClusterError},
-    commands::{arguments::HistoryOptions, artifacts, control::write_files},
+    commands::{
+        arguments::HistoryOptions,
+        artifacts,
+        control::{write_files, write_quietly},
+    },
     error::CliError,
     output::print::{DataFormat, print, print_data, warn},
-    report::{self, history::Nights},
+    report::{
+        self,
+        history::{Nights, Overview},
+    },
 };
 use soak_api::{
     ObjectStore, SoakSchedule,
@@ -30,6 +37,7 @@ use soak_limits::clock;
 use soak_store::history::History;
 
 const PLURAL: &str = "soakschedules";
+const INDEX: &str = "index.html";
 /// Number of runs whose records are read at the same time.
 const CONCURRENT_REPORTS: usize = 4;
 
@@ -49,27 +57,79 @@ pub(super) async fn read(cluster: &Cluster, schedule: &str) -> Result<Option<His
 /// Prints the history, or writes its site.
 pub(super) async fn show(source: Source<'_>, options: &HistoryOptions) -> Result<(), CliError> {
     let schedule = &options.schedule;
-    let mut entries = match source {
+    if let Source::Cluster(cluster) = source
+        && let found = cluster.get_schedule(schedule).await?
+        && found.spec.workload_selector.is_some()
+    {
+        let Some(overview) = Overview::new(&found) else {
+            let problem = format!(
+                "schedule {schedule} has had no night yet; to start one, use `kubectl soak trigger {schedule}`"
+            );
+            return Err(CliError::NoRecords(problem));
+        };
+        return match &options.output {
+            None if options.json => print_data(&overview.to_json(), DataFormat::Json),
+            None => print(&overview.to_text()),
+            Some(directory) => Box::pin(write_overview(cluster, overview, directory, options.logs)).await,
+        };
+    }
+    let entries = match source {
         Source::Cluster(cluster) => {
             read(cluster, schedule).await?.ok_or_else(|| cluster.not_found(PLURAL, schedule))?.entries
         }
         Source::Archive(archive) => archive.schedule(schedule).await?.iter().map(HistoryEntry::from).collect(),
     };
-    if options.output.is_some() && !options.logs {
-        entries.iter_mut().for_each(remove_quoted_lines);
-    }
     let nights = Nights { schedule, entries: &entries };
     match &options.output {
         None if options.json => print_data(&nights.to_json(), DataFormat::Json),
         None => print(&nights.to_text()),
         Some(directory) => {
-            let links = write_reports(source, &entries, directory, options.logs).await?;
-            write_files(directory, vec![("index.html", nights.to_html(&links)?)])?;
-            // Otherwise, GitHub Pages runs Jekyll, which hides artifacts whose names start with `_` or a dot.
-            let path = directory.join(".nojekyll");
-            fs::write(&path, "").map_err(|source| CliError::Write { path, source })
+            write_index(directory, render_site(source, schedule, entries, directory, options.logs).await?)
         }
     }
+}
+
+/// Writes the page of all workloads, and below it the site of each one that has had a test.
+pub(in crate::commands) async fn write_overview(
+    cluster: &Cluster,
+    overview: Overview<'_>,
+    site: &Path,
+    has_logs: bool,
+) -> Result<(), CliError> {
+    let write = |workload| async move {
+        let schedule = overview.schedule.child_name(workload);
+        let Some(history) = read(cluster, &schedule).await? else { return Ok(None) };
+        let path = format!("workloads/{schedule}");
+        let page =
+            render_site(Source::Cluster(cluster), &schedule, history.entries, &site.join(&path), has_logs).await?;
+        write_quietly(&site.join(&path), vec![(INDEX, page)])?;
+        Ok::<_, CliError>(Some(format!("{path}/{INDEX}")))
+    };
+    let workloads = overview.night.workloads.iter().map(|result| &result.workload_ref);
+    let links: Vec<Option<String>> =
+        stream::iter(workloads).map(write).buffered(CONCURRENT_REPORTS).try_collect().await?;
+    write_index(site, overview.to_html(&links)?)
+}
+
+/// Writes the reports of a schedule, and returns the page that links them.
+async fn render_site(
+    source: Source<'_>,
+    schedule: &str,
+    mut entries: Vec<HistoryEntry>,
+    directory: &Path,
+    has_logs: bool,
+) -> Result<String, CliError> {
+    if !has_logs {
+        entries.iter_mut().for_each(remove_quoted_lines);
+    }
+    let nights = Nights { schedule, entries: &entries };
+    Ok(nights.to_html(&write_reports(source, nights, directory, has_logs).await?)?)
+}
+
+fn write_index(site: &Path, page: String) -> Result<(), CliError> {
+    write_files(site, vec![(INDEX, page)])?;
+    // Otherwise, GitHub Pages runs Jekyll, which hides artifacts whose names start with `_` or a dot.
+    write_quietly(site, vec![(".nojekyll", "")]).map(drop)
 }
 
 /// Replaces the messages that quote a line of a log.
@@ -82,13 +142,13 @@ fn remove_quoted_lines(entry: &mut HistoryEntry) {
 /// Writes the reports that the directory lacks. Returns the relative URL of each entry's report, if it exists.
 async fn write_reports(
     source: Source<'_>,
-    entries: &[HistoryEntry],
+    Nights { schedule, entries }: Nights<'_>,
     site: &Path,
     has_logs: bool,
 ) -> Result<Vec<Option<String>>, CliError> {
     let is_missing = |entry: &&HistoryEntry| report_path(&entry.run).is_some_and(|path| !site.join(path).exists());
     let missing: Vec<&HistoryEntry> = entries.iter().filter(is_missing).collect();
-    let places = Places::open(source, &missing).await?;
+    let places = Places::open(source, schedule, &missing).await?;
     let write = |entry| {
         let source = places.of(entry);
         async move { write_report(source?, &entry.run, site, has_logs).await.err().map(|error| (&entry.run.name, error)) }
@@ -114,10 +174,15 @@ struct Places<'a> {
 }
 
 impl<'a> Places<'a> {
-    async fn open(source: Source<'a>, entries: &[&HistoryEntry]) -> Result<Self, CliError> {
+    async fn open(source: Source<'a>, schedule: &str, entries: &[&HistoryEntry]) -> Result<Self, CliError> {
         let mut places = Self { source, existing: Vec::new(), stores: Vec::new() };
         let Source::Cluster(cluster) = source else { return Ok(places) };
-        places.existing = cluster.list_runs(label::SCHEDULE).await?.iter().map(|run| cluster.run_ref(run)).collect();
+        places.existing = cluster
+            .list_runs(&format!("{}={schedule}", label::SCHEDULE))
+            .await?
+            .iter()
+            .map(|run| cluster.run_ref(run))
+            .collect();
         for entry in entries.iter().filter(|entry| !places.existing.contains(&entry.run)) {
             if let Some(spec) = &entry.object_store
                 && places.stores.iter().all(|(known, _)| known != spec)

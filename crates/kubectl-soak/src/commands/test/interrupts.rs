@@ -8,31 +8,47 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 
 /// Interrupts since this value was created. They no longer end the process.
-#[cfg(unix)]
-pub(super) struct Interrupts(Vec<Signal>);
-#[cfg(windows)]
-pub(super) struct Interrupts(CtrlC, CtrlBreak);
+pub(super) struct Interrupts {
+    signals: Signals,
+    pub(super) has_occurred: bool,
+}
 
-#[cfg(unix)]
 impl Interrupts {
     pub(super) fn new() -> io::Result<Self> {
+        Ok(Self { signals: Signals::new()?, has_occurred: false })
+    }
+
+    pub(super) async fn next(&mut self) {
+        self.signals.next().await;
+        self.has_occurred = true;
+    }
+}
+
+#[cfg(unix)]
+struct Signals(Vec<Signal>);
+#[cfg(windows)]
+struct Signals(CtrlC, CtrlBreak);
+
+#[cfg(unix)]
+impl Signals {
+    fn new() -> io::Result<Self> {
         let hangup = (!ignores_hangup()).then(SignalKind::hangup);
         let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hangup);
         Ok(Self(kinds.map(signal).collect::<io::Result<_>>()?))
     }
 
-    pub(super) async fn next(&mut self) {
+    async fn next(&mut self) {
         futures::future::select_all(self.0.iter_mut().map(|signal| Box::pin(signal.recv()))).await;
     }
 }
 
 #[cfg(windows)]
-impl Interrupts {
-    pub(super) fn new() -> io::Result<Self> {
+impl Signals {
+    fn new() -> io::Result<Self> {
         Ok(Self(ctrl_c()?, ctrl_break()?))
     }
 
-    pub(super) async fn next(&mut self) {
+    async fn next(&mut self) {
         tokio::select! {
             _ = self.0.recv() => {}
             _ = self.1.recv() => {}

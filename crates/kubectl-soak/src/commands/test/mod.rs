@@ -1,7 +1,8 @@
 //! `kubectl soak test`: plans a test, starts it, and waits for its verdict as `wait` does.
 //!
-//! [`preparation`] and [`consent`] have all that happens before the first change, and [`objects`] creates and deletes. This folder may use the other commands.
+//! [`preparation`] and [`consent`] have all that happens before the first change, [`objects`] creates and deletes, and [`all`] tests several workloads. This folder may use the other commands.
 
+mod all;
 mod consent;
 mod interrupts;
 mod objects;
@@ -9,6 +10,7 @@ mod preparation;
 
 use std::{path::PathBuf, pin::pin, process::ExitCode, time::Duration};
 
+use clap::builder::Resettable;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
@@ -25,7 +27,7 @@ use consent::Consent;
 use interrupts::Interrupts;
 use objects::Objects;
 use preparation::Prepared;
-use soak_api::spec::test::WorkloadRef;
+use soak_api::{spec::test::WorkloadRef, status::test_plan::TestPlan};
 use soak_net::cluster::error::{ApiFailure, Class};
 
 /// Exit code without the consent of the user.
@@ -39,15 +41,23 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 
 /// Options of `test`.
 #[derive(Debug, clap::Args)]
-#[command(mut_args = check_values)]
+#[command(mut_args = |argument| allow_annotation(check_values(argument)), group = clap::ArgGroup::new("target").required(true))]
 pub(super) struct Options {
-    /// Workload as KIND/NAME, such as deployment/shop, statefulset/db or daemonset/agent.
-    workload: WorkloadRef,
+    /// Workload as KIND/NAME, such as deployment/shop, statefulset/db, daemonset/agent or rollout/shop. Its annotation soak.dev/test has the
+    /// defaults of the options.
+    #[arg(group = "target")]
+    workload: Option<WorkloadRef>,
+    /// Test all workloads of the namespace in turn, except those that can be a database.
+    #[arg(long, group = "target", conflicts_with_all = ["new_image", "replace_dependency"])]
+    all: bool,
+    /// Do the same for the workloads with these labels, such as tier=application.
+    #[arg(short = 'l', long, group = "target", conflicts_with_all = ["new_image", "replace_dependency"])]
+    selector: Option<String>,
     #[command(flatten)]
     shape: Shape,
     #[command(flatten)]
     consent: Consent,
-    /// Maximum time to wait, such as 30m. After it, the run is aborted.
+    /// Maximum time to wait for each test, such as 30m. After it, the run is aborted.
     #[arg(long)]
     timeout: Option<soak_api::Duration>,
     /// Directory for the report.
@@ -58,37 +68,73 @@ pub(super) struct Options {
     verbose: bool,
 }
 
+/// Lets an option do without one that the annotation of the workload can have. Both are checked together.
+fn allow_annotation(argument: clap::Arg) -> clap::Arg {
+    match argument.get_id().as_str() {
+        "methods" | "include" | "exclude" | "base_path" | "parameters" | "body" | "image" => {
+            argument.requires(Resettable::Reset)
+        }
+        _ => argument,
+    }
+}
+
 pub(super) async fn test(cluster: &Cluster, options: Options) -> Result<ExitCode, CliError> {
-    let Options { workload, shape, consent, timeout, report, verbose } = options;
-    let Prepared { plan, objects } = preparation::prepare(cluster, &workload, &shape).await?;
-    preparation::check_timeout(&plan, timeout)?;
+    let Some(workload) = &options.workload else { return Box::pin(all::test(cluster, &options)).await };
+    let annotation = soak_survey::read_annotation(&cluster.client(), cluster.namespace(), workload)
+        .await
+        .map_err(ClusterError::from)?;
+    let test =
+        options.shape.defaults(false).combine(workload, annotation.as_deref()).map_err(CliError::InvalidWorkload)?;
+    objects::wait_for_turn(cluster, &workload.owner(), options.timeout).await?;
+    let Prepared { plan, objects } = preparation::prepare(cluster, test, &options.shape).await?;
+    preparation::check_timeout(&plan, options.timeout)?;
+    if !ask_for_consent(cluster, options.consent, &plan, &soak_generator::describe_plan(&plan)).await? {
+        return Ok(ExitCode::from(NO_CONSENT));
+    }
+    let mut interrupts = Interrupts::new().map_err(CliError::Signals)?;
+    start(cluster, &objects).await?;
+    print(&format!("soakrun.soak.dev/{} created\n", objects.run))?;
+    let style = Style::Test { is_verbose: options.verbose };
+    Box::pin(follow(cluster, &objects, &mut interrupts, options.timeout, options.report, style)).await
+}
+
+/// Prints the lines about a plan, and returns whether the user has agreed to them.
+async fn ask_for_consent(
+    cluster: &Cluster,
+    consent: Consent,
+    plan: &TestPlan,
+    lines: &[String],
+) -> Result<bool, CliError> {
     if let Some(label) = &plan.required_label {
         consent::check_label(cluster, label).await?;
     }
     warn(format_args!("Context {}, namespace {}.", cluster.context(), cluster.namespace()));
-    for line in soak_generator::describe_plan(&plan) {
+    for line in lines {
         warn(format_args!("{line}"));
     }
     if !consent.is_possible() {
         warn(format_args!("error: nothing was changed, because there is no terminal to ask on; to agree, add --yes"));
-        return Ok(ExitCode::from(NO_CONSENT));
+        return Ok(false);
     }
-    if !consent.obtain(cluster, plan.required_label.as_deref()).await? {
+    let has_agreed = consent.obtain(cluster, plan.required_label.as_deref()).await?;
+    if !has_agreed {
         warn(format_args!("Nothing was changed."));
-        return Ok(ExitCode::from(NO_CONSENT));
     }
-    let mut interrupts = Interrupts::new().map_err(CliError::Signals)?;
+    Ok(has_agreed)
+}
+
+/// Starts the run, and leaves nothing behind if that fails.
+async fn start(cluster: &Cluster, objects: &Objects<'_>) -> Result<(), CliError> {
     objects.delete_old_ones().await;
-    if let Err(error) = start(cluster, &objects).await {
+    let result = create(cluster, objects).await;
+    if result.is_err() {
         objects.discard().await;
-        return Err(error);
     }
-    print(&format!("soakrun.soak.dev/{} created\n", objects.run))?;
-    Box::pin(follow(cluster, &objects, &mut interrupts, timeout, report, Style::Test { is_verbose: verbose })).await
+    result
 }
 
 /// Creates the objects, and waits until an operator has started the run.
-async fn start(cluster: &Cluster, objects: &Objects<'_>) -> Result<(), CliError> {
+async fn create(cluster: &Cluster, objects: &Objects<'_>) -> Result<(), CliError> {
     objects.create().await?;
     if objects.wait_for_status(START_TIME, |status| status.started_at.is_some() || status.phase.is_final()).await {
         return Ok(());

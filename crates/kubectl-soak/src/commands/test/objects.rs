@@ -9,7 +9,7 @@ use kube::{
     runtime::wait::await_condition,
 };
 use serde_json::Value;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     cluster::{self, Cluster, ClusterError},
@@ -33,6 +33,8 @@ const MAX_LABEL: usize = 63;
 const CREATION_SECONDS: i64 = 120;
 /// Time for which the command waits until the operator no longer needs the roles.
 const RELEASE_TIME: Duration = Duration::from_secs(30);
+/// Time between two checks whether another test has finished.
+const TURN_INTERVAL: Duration = Duration::from_secs(3);
 const RBAC: &str = "rbac.authorization.k8s.io";
 /// Group, kind and scope of the objects that a run needs. True stands for a namespace.
 const KINDS: [(&str, &str, bool); 6] = [
@@ -77,7 +79,7 @@ impl<'a> Objects<'a> {
         for manifest in &self.manifests {
             self.create_one(manifest, false).await?;
         }
-        // Another command can have passed its check at the same time.
+        // Another run can have started since the check.
         self.check_alone().await
     }
 
@@ -127,17 +129,12 @@ impl<'a> Objects<'a> {
         }
     }
 
-    /// Returns an error if an active run acts on the workload, and is older than this one.
+    /// Returns an error if a handwritten run acts on the workload. Tests take turns by themselves.
     async fn check_alone(&self) -> Result<(), CliError> {
-        let mut runs = self.cluster.list_runs("").await?;
-        runs.retain(|run| {
-            is_active(run)
-                && !run.spec.dry_run
-                && serde_json::to_value(&run.spec).is_ok_and(|it| names(&it, &self.workload))
-        });
-        let oldest =
-            runs.iter().min_by_key(|run| (run.creation_timestamp(), run.name_any())).map(ResourceExt::name_any);
-        let Some(other) = oldest.filter(|name| *name != self.run) else { return Ok(()) };
+        let runs = find_active_runs(self.cluster, &self.workload).await?;
+        let Some(other) = runs.iter().find(|run| run.spec.test.is_none()).map(ResourceExt::name_any) else {
+            return Ok(());
+        };
         let (Owner { kind, name }, namespace) = (&self.workload, self.cluster.namespace());
         Err(CliError::NotReady {
             problem: format!("the soak {other} of {kind} {name} is still active"),
@@ -219,6 +216,39 @@ impl<'a> Objects<'a> {
     fn selector(&self) -> String {
         format!("{}={}", label::TEST, label_value(&self.workload))
     }
+}
+
+/// Returns the active runs that act on a workload.
+async fn find_active_runs(cluster: &Cluster, workload: &Owner) -> Result<Vec<SoakRun>, CliError> {
+    let mut runs = cluster.list_runs("").await?;
+    runs.retain(|run| {
+        is_active(run) && !run.spec.dry_run && serde_json::to_value(&run.spec).is_ok_and(|it| names(&it, workload))
+    });
+    Ok(runs)
+}
+
+/// Waits until no other test acts on a workload. A plan from the middle of one could have its image, or lack pods.
+pub(super) async fn wait_for_turn(
+    cluster: &Cluster,
+    workload: &Owner,
+    limit: Option<soak_api::Duration>,
+) -> Result<(), CliError> {
+    let mut awaited = String::new();
+    let wait = async {
+        while let Some(other) = find_active_runs(cluster, workload).await?.iter().find(|run| run.spec.test.is_some()) {
+            if awaited != other.name_any() {
+                awaited = other.name_any();
+                warn(format_args!(
+                    "Waiting for the test {awaited} of {} {}, which is still active.",
+                    workload.kind, workload.name
+                ));
+            }
+            sleep(TURN_INTERVAL).await;
+        }
+        Ok(())
+    };
+    let result = timeout(limit.map_or(Duration::MAX, soak_api::Duration::as_std), wait).await;
+    result.unwrap_or_else(|_| Err(CliError::NotFinished(awaited)))
 }
 
 async fn delete(api: &Api<DynamicObject>, name: &str, uid: Option<String>) {

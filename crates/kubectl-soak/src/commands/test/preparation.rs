@@ -31,13 +31,10 @@ pub(super) struct Prepared<'a> {
     pub(super) objects: Objects<'a>,
 }
 
-pub(super) async fn prepare<'a>(
-    cluster: &'a Cluster,
-    workload: &WorkloadRef,
-    shape: &Shape,
-) -> Result<Prepared<'a>, CliError> {
+pub(super) async fn prepare<'a>(cluster: &'a Cluster, test: TestSpec, shape: &Shape) -> Result<Prepared<'a>, CliError> {
     let suffix: String = std::iter::repeat_with(|| fastrand::digit(36)).take(5).collect();
-    let form = ShortForm::read(cluster, workload, shape, Source::Copy).await?;
+    let workload = &test.workload_ref.clone();
+    let form = ShortForm::read(cluster, test, shape, Source::Copy).await?;
     doctor::check_before_start(cluster).await?;
     let script = shape.k6.as_ref().or(shape.locust.as_ref()).map(|path| path.display().to_string());
     let file = script.or_else(|| shape.openapi.clone());

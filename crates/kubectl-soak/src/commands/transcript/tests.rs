@@ -66,7 +66,7 @@ fn default_test_equals_its_snapshot_from_generated_spec_to_last_line() {
         serde_json::from_value(stored["deployment"].clone()).unwrap();
     let services = vec![serde_json::from_value(stored["service"].clone()).unwrap()];
     let workload = Workload { services, ..Workload::new(WorkloadKind::Deployment, "app", "shop", deployment.into()) };
-    let options = TestOptions { paths: vec!["/items/1".into()], ..TestOptions::default() };
+    let options = TestOptions { paths: vec!["/items/1".into()], rate: Some(20), ..TestOptions::default() };
     let Soak { spec, mut plan, .. } =
         Soak::new(&workload, &options, &Setting { author: Author::Command, ..Setting::default() }).unwrap();
 

@@ -117,9 +117,8 @@ pub(super) fn judge(
             return Judgment::Silent;
         }
         let is_replacement = recovery.kind == Some(ExperimentKind::ReplaceDependency);
-        let replaced_at = if is_replacement { step.started_at } else { None };
         let own = &mut step.experiment_mut().recovery;
-        own.state = symptom.as_ref().and_then(|symptom| calls::state::find(symptom, replaced_at, context));
+        own.state = symptom.as_ref().and_then(|symptom| calls::state::find(symptom, is_replacement, context));
         return judge_timeout(symptom.as_ref(), [from, until].into(), health.judged_until, own, context);
     }
     let silent_at = context.resumed_at().map_or(period.until, |at| at.max(period.until)) + TICK_DELAY;

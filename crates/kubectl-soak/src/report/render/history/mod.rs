@@ -1,8 +1,9 @@
-//! History of a schedule as text, JSON and a static page without scripts.
+//! History of a schedule, or of all its workloads, as text, JSON and a static page without scripts.
 //!
 //! This folder may use the charts, the trends and the style of the report on a run.
 
 mod charts;
+mod overview;
 mod page;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,8 @@ use soak_api::{
     text,
 };
 use soak_findings::words;
+
+pub use overview::Overview;
 
 /// Maximum length of a sentence in a table of the terminal, in characters.
 const MAX_SENTENCE: usize = 100;

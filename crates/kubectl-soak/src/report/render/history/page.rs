@@ -13,7 +13,7 @@ use soak_api::{
 };
 use soak_findings::words;
 
-const STYLE: &str = concat!(include_str!("../page/report.css"), include_str!("history.css"));
+pub(super) const STYLE: &str = concat!(include_str!("../page/report.css"), include_str!("history.css"));
 /// Number of runs below one date of the grid.
 const RUNS_PER_DATE: usize = 5;
 

@@ -90,3 +90,39 @@ fn text_of_users_stays_text_in_history_of_any_length() {
         assert!(!page.contains("<script"), "{page}");
     }
 }
+
+#[test]
+fn overview_has_worst_workload_first_and_keeps_text_of_annotation_as_text() {
+    let row = |name: &str, state: &str, message: &str| serde_json::json!({"workloadRef": {"kind": "Deployment", "name": name}, "state": state, "earlierStates": ["Succeeded"], "message": message});
+    let workloads = [row("a", "Succeeded", ""), row("b", "NotTested", "<script>alert(1)</script>")];
+    let time = "2027-01-31T22:00:00Z";
+    let schedule = serde_json::from_value(serde_json::json!({
+        "metadata": {"name": "nightly", "namespace": "shop"},
+        "spec": {"schedule": "@daily", "serviceAccountName": "a", "runTemplate": {"spec": {}}},
+        "status": {"night": {"id": "1", "startedAt": time, "finishedAt": time, "earlierNights": [time], "workloads": workloads}},
+    }));
+    let schedule = schedule.unwrap();
+    let overview = Overview::new(&schedule).unwrap();
+    let text = overview.to_text();
+    assert_eq!(
+        text.lines().skip(1).take(2).collect::<Vec<_>>(),
+        ["deployment/b   +?       Not tested", "deployment/a   ++       Succeeded"]
+    );
+    let page = overview.to_html(&[Some("a.html".into()), None]).unwrap();
+    assert!(
+        page.contains("&lt;script&gt;") && !page.contains("<script") && page.contains("Inconclusive: shop/nightly"),
+        "{page}"
+    );
+    assert!(page.contains(r#"<a href="a.html">deployment&#x2f;a</a>"#), "{page}");
+}
+
+#[test]
+fn removed_hook_is_named_as_change() {
+    let mut nights = entries("latency");
+    nights.truncate(2);
+    for (entry, names) in nights.iter_mut().zip([&["grace period", "preStop hook of web"][..], &["grace period"]]) {
+        entry.settings = names.iter().map(|name| ((*name).to_owned(), "5s".to_owned())).collect();
+    }
+    let text = Nights { schedule: "nightly", entries: &nights }.to_text();
+    assert!(text.contains("preStop hook of web from 5s to none"), "{text}");
+}
