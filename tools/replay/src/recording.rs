@@ -17,6 +17,7 @@ use soak_api::{
     RunState, SoakRun,
     checkpoint::{Alert, Failure, Inspection, OutputValue, RunPhase, SectionKind, StepKey},
     findings::{ExperimentResult, Restart, Stop},
+    status::test_plan::TestPlan,
 };
 use soak_helper::ephemeral::inspect::Line;
 
@@ -24,8 +25,10 @@ pub const EXTENSION: &str = ".json.gz";
 
 #[derive(Serialize, Deserialize)]
 pub struct Recording {
-    /// Run without its status.
+    /// Run without its status. A test has the spec that the operator has planned.
     pub run: SoakRun,
+    #[serde(default)]
+    pub test_plan: Option<Box<TestPlan>>,
     pub started_at: DateTime<Utc>,
     pub finished_at: DateTime<Utc>,
     pub attempts: Vec<Attempt>,

@@ -6,7 +6,7 @@ mod notes;
 
 use std::{fmt::Debug, path::PathBuf};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use chrono::{DateTime, Utc};
 use futures::{
     AsyncBufReadExt, StreamExt,
@@ -15,7 +15,7 @@ use futures::{
 };
 use k8s_openapi::api::core::v1::Pod;
 use kube::{
-    Api, Client, Config, Resource,
+    Api, Client, Config, Resource, ResourceExt,
     api::LogParams,
     config::{KubeConfigOptions, Kubeconfig},
     runtime::{WatchStreamExt, watcher},
@@ -23,7 +23,8 @@ use kube::{
 use serde::de::DeserializeOwned;
 
 use notes::{Log, Notes, Source};
-use soak_api::{FailureInjection, SoakRun};
+use soak_api::{FailureInjection, SoakRun, records::RunRef};
+use soak_store::ImmutableConfigMap;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -51,7 +52,7 @@ pub async fn run(Options { kubeconfig, namespace, output }: &Options) -> Result<
     let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
     let mut events: SelectAll<_> = SelectAll::from_iter([
         watch(Api::namespaced(client.clone(), namespace), Event::Run),
-        watch(Api::namespaced(client, namespace), Event::Injection),
+        watch(Api::namespaced(client.clone(), namespace), Event::Injection),
         watch(pods.clone(), Event::Pod),
     ]);
     let mut notes = Notes::default();
@@ -60,7 +61,7 @@ pub async fn run(Options { kubeconfig, namespace, output }: &Options) -> Result<
             // The command plans its test with a dry run first.
             Event::Run(run) if run.spec.dry_run => {}
             Event::Run(run) if run.status.as_ref().is_some_and(|status| status.phase.is_final()) => {
-                return notes.finish(*run)?.write(output);
+                return notes.finish(resolve(client, *run).await?)?.write(output);
             }
             Event::Run(run) => notes.add_run(&run),
             Event::Injection(injection) => notes.add_injection(&injection, Utc::now()),
@@ -69,6 +70,22 @@ pub async fn run(Options { kubeconfig, namespace, output }: &Options) -> Result<
         }
     }
     bail!("the watches have ended before the run")
+}
+
+/// Returns a run with the spec that it has executed, if that comes from a test or a template.
+async fn resolve(client: Client, run: SoakRun) -> Result<SoakRun> {
+    if !run.spec.needs_resolution() {
+        return Ok(run);
+    }
+    let reference = RunRef {
+        name: run.name_any(),
+        namespace: run.namespace().unwrap_or_default(),
+        uid: run.uid().unwrap_or_default(),
+        attempt: soak_engine::run_attempt(&run),
+    };
+    let stored = ImmutableConfigMap::resolved_spec(&reference).get(client).await?;
+    let spec = serde_json::from_str(&stored.context("the run has no stored spec")?.text)?;
+    Ok(SoakRun { spec, ..run })
 }
 
 fn watch<K>(api: Api<K>, event: fn(Box<K>) -> Event) -> BoxStream<'static, Event>

@@ -247,6 +247,7 @@ impl Notes {
         }
         Ok(Recording {
             run: SoakRun { metadata: ObjectMeta { name, namespace, uid, ..ObjectMeta::default() }, spec, status: None },
+            test_plan: status.test_plan.clone(),
             started_at: status.started_at.with_context(|| format!("the run has not started: {}", status.message))?,
             finished_at: status.finished_at.unwrap_or_else(Utc::now),
             attempts,

@@ -148,6 +148,7 @@ impl Replay<'_> {
             steps: steps.collect::<Result<_>>()?,
             workers: workers.map(|worker| (worker.number, self.observe_worker(worker, now))).collect(),
             monitors: self.monitors.observe(status.map_or(&[], RunState::monitors)),
+            test_plan: self.recording.test_plan.clone(),
             validation: Some(Validation::Accepted),
             record_section: section.map_or((SectionKind::Cycle, 0), |it| (it.section, it.cycle)),
             record: stored.clone(),
