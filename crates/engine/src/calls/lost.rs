@@ -73,8 +73,9 @@ fn find_remaining(
         (*usual.dependencies.get(dependency).filter(|_| usual.is_final)?, share_of_work(usual, observation));
     let remaining = running(observation).map(|container| {
         let window = Window::new(container, from, DateTime::<Utc>::MAX_UTC)?;
-        let busy = window.most(dependency, |it| it.busy);
-        (busy < traffic.busy && !window.has_traffic(dependency, traffic, share)).then_some(busy)
+        // A pool needs fewer of its connections and fewer checks of them when requests get faster, but it keeps them open.
+        let (open, busy) = (window.most(dependency, |it| it.open), window.most(dependency, |it| it.busy));
+        (open < traffic.busy && !window.has_traffic(dependency, traffic, share)).then_some(busy)
     });
     remaining.collect::<Option<Vec<u32>>>()?.into_iter().max()
 }

@@ -16,6 +16,9 @@ use soak_api::{
 };
 use soak_plan::monitor::{ContainerReadings, MonitorObservation, Readings, SubjectEvaluation};
 
+/// Connections of a pod at each second.
+type Connections = fn(i64) -> CallCounts;
+
 /// Second at which the fault starts, and that at which it ends.
 pub(super) const START: i64 = 100;
 const END: i64 = 115;
@@ -207,7 +210,7 @@ pub(super) fn ids(findings: &[Finding]) -> String {
 
 #[test]
 fn queue_worker_must_get_its_connections_or_their_traffic_back() {
-    let cases: [(fn(i64) -> CallCounts, &str); 7] = [
+    let cases: [(Connections, &str); 7] = [
         (|second| then(second, busy(2, 10)), ""),
         (|second| then(second, busy(1, 100)), ""),
         (|second| then(second, busy(1, 50)), "no-recovery/fault"),
@@ -234,8 +237,9 @@ fn queue_worker_with_jobs_must_finish_new_one() {
 
 #[test]
 fn only_connection_whose_traffic_stays_away_is_stopped_consumer() {
-    let cases: [(fn(i64) -> CallCounts, &str); 4] = [
+    let cases: [(Connections, &str); 5] = [
         (|second| then(second, busy(1, 45)), "stopped-consumer/db:5432"),
+        (|second| then(second, CallCounts { open: 20, ..busy(1, 45) }), ""),
         (|second| then(second, busy(1, 95)), ""),
         (|second| then(second, busy(2, 45)), ""),
         (|second| then(second, if second < END + 85 { busy(1, 45) } else { busy(2, 100) }), ""),

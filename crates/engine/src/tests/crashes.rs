@@ -34,10 +34,10 @@ fn run(requests: fn(i64) -> Option<&'static str>, ends: &[(i64, i32, i64)]) -> R
         for key in world.status().live_steps() {
             match &*key.step {
                 "cut" => {
-                    world.report_fault(key, at(START)..at(END), json!({"peers": "db:5432", "revertedAt": at(END)}))
+                    world.report_fault(key, at(START)..at(END), json!({"peers": "db:5432", "revertedAt": at(END)}));
                 }
                 "crash" if started_at <= now => {
-                    world.report_fault(key, at(START + 1)..at(START + 2), json!({"containerStartedAt": started_at}))
+                    world.report_fault(key, at(START + 1)..at(START + 2), json!({"containerStartedAt": started_at}));
                 }
                 "crash" => world.report_fault(key, at(START + 1)..at(START + 2), json!({"unreadyTargets": 1})),
                 _ => {}

@@ -274,8 +274,8 @@ impl Plan {
             for step in phase.steps.iter_mut().filter(|step| step.action.injection().is_some()) {
                 let is_unseen =
                     matches!(step.experiment_kind(), Some(ExperimentKind::Crash | ExperimentKind::ReplaceDependency));
-                let is_around_crash = has_crash && step.background;
-                if !is_unseen && !is_around_crash {
+                step.is_unseen = is_unseen || has_crash && step.background;
+                if !step.is_unseen {
                     step.residue_monitors.clone_from(&names);
                 }
             }

@@ -86,6 +86,8 @@ pub struct StepPlan {
     pub load_recovery: Option<super::LoadRecovery>,
     /// Names of the monitors for whose samples the fault of the step waits.
     pub residue_monitors: Vec<String>,
+    /// Whether no inspector can see what its fault leaves.
+    pub is_unseen: bool,
     /// Part of the step in `onNotRecovered` of its phase.
     pub repair: Option<super::RepairRole>,
     /// Load whose health the trial of a careful repair judges.
@@ -412,6 +414,7 @@ pub(in crate::run) fn parse_step(
         checked_outputs: Vec::new(),
         load_recovery: None,
         residue_monitors: Vec::new(),
+        is_unseen: false,
         repair: None,
         trial_load: None,
         is_adaptive: false,

@@ -1,7 +1,7 @@
 //! Decides which resources of which containers leak.
 
 use super::residues::{Step, find_ledger, find_step};
-use soak_analysis::{AFTER_WARM_UP, Course, Trend, is_sparse, late_rise, steep_trend, trend};
+use soak_analysis::{AFTER_WARM_UP, Course, Series, Trend, is_sparse, late_rise, steep_trend, trend};
 use soak_api::{
     checkpoint::{Gap, GapCause, Inspection, Residues, Resource, ResourceSeries, Runtime, Site},
     spec::monitor::PodLeaksMonitor,
@@ -139,13 +139,27 @@ impl Finding<'_> {
         (self.trend.level + NEAR_STEPS * step.amount >= self.series.limit?).then_some(step)
     }
 
+    /// Returns whether the samples of this container begin in the second half of those of another, or later, as after a rollout.
+    fn has_followed(&self, older: &Self) -> bool {
+        let (own, other) = (&self.series.total.series, &older.series.total.series);
+        match (start(own), start(other), other.end()) {
+            (Some(own), Some(from), Some(until)) => own > from.midpoint(until),
+            _ => false,
+        }
+    }
+
     /// Returns whether this is the warm-up of a container that approaches the level of an older, clean one.
     fn warms_up_like(&self, older: &Self) -> bool {
         older.judgment == Judgment::Clean
             && (&older.inspection.image, &older.series.resource) == (&self.inspection.image, &self.series.resource)
-            && older.trend.hours >= 1.5 * self.trend.hours
+            && (older.trend.hours >= 1.5 * self.trend.hours || self.has_followed(older))
             && self.trend.level <= 1.15 * older.trend.level
     }
+}
+
+/// Returns the time of the first sample, in milliseconds after 1970.
+fn start(series: &Series) -> Option<i64> {
+    series.buckets().first()?.index.checked_mul(series.width().try_into().ok()?)
 }
 
 /// Returns the findings for all resources that a monitor doesn't ignore, worst first.

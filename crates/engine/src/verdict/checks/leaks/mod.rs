@@ -292,6 +292,8 @@ fn conclude_clean(
     let success = [&[describe_success(findings, longest)], &missing[..], &gaps].concat().join("; ");
     let judged = measured.residues.judged.len();
     let (outcome, message) = match (&measured.fields.residues, unproven.first()) {
+        // Memory alone proves no residue, so no number of faults could decide more.
+        (Some(_), _) if judged == 0 && measured.fields.only_memory => (Outcome::Succeeded, success),
         (Some(_), _) if judged == 0 => (
             Outcome::Inconclusive,
             format!("no fault was measured three times in one pod, so what the faults leave is unknown; {success}"),

@@ -119,6 +119,9 @@ fn other_container_is_named_and_checked_only_for_its_memory() {
     expect_with(&fields, &pod(12.0), Outcome::Failed, "container b: pod a leaks 720 MiB of memory per hour");
     expect_with(&fields, &pod(0.0), Outcome::Succeeded, "container b: ");
     expect(&pod(0.0), Outcome::Failed, "sockets");
+    let with_faults = json!({"container": "b", "onlyMemory": true, "residues": {}});
+    expect_with(&with_faults, &pod(0.0), Outcome::Succeeded, "container b: no leak");
+    expect_with(&with_faults, &pod(12.0), Outcome::Failed, "container b: pod a leaks");
 }
 
 #[test]
@@ -203,6 +206,23 @@ fn new_pod_may_grow_to_level_of_older_one() {
     expect(&[pod("old", 60, 100.0), pod("new", 10, 1e9)], Outcome::Failed, "pod new leaks");
     let upgraded = Inspection { image: "shop:2".into(), ..pod("new", 4, 1e9) };
     expect(&[pod("old", 60, 100.0), upgraded], Outcome::Failed, "pod new leaks");
+}
+
+#[test]
+fn slow_start_of_successor_is_warm_up_although_it_is_watched_as_long_as_old_pod() {
+    let pod = |name, start: i64, from: f64, until: f64| {
+        let mut total = Track::new(1_000);
+        for second in 0..=90_u8 {
+            let value = from + (until - from) * f64::from(second) / 90.0;
+            total.record(1_000 * (start + i64::from(second)), value * MIB);
+        }
+        let memory = ResourceSeries { limit: Some(256.0 * MIB), ..series(Resource::Memory, total) };
+        inspection(name, Runtime::Other, vec![memory])
+    };
+    let old = || pod("old", 0, 60.0, 60.0);
+    expect(&[old(), pod("new", 90, 10.0, 60.0)], Outcome::Succeeded, "no leak of memory");
+    expect(&[old(), pod("new", 90, 10.0, 120.0)], Outcome::Failed, "pod new leaks");
+    expect(&[old(), pod("sibling", 0, 10.0, 60.0)], Outcome::Failed, "pod sibling leaks");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use chrono::{DateTime, Utc};
 use crate::faults;
 use soak_api::{
     Reason,
-    checkpoint::{EndedFault, OutputValue, Residues, SectionKind, SectionStatus, StepState, StepStatus, Waits},
+    checkpoint::{EndedFault, OutputValue, Residues, SectionStatus, StepState, StepStatus, Waits},
     findings::ExperimentKind,
     spec::step::InjectStep,
 };
@@ -22,8 +22,6 @@ pub(super) struct FaultStep<'a> {
     plan: &'a StepPlan,
     status: &'a StepStatus,
     started_at: DateTime<Utc>,
-    /// Whether the inspectors can see what it leaves.
-    is_measured: bool,
 }
 
 pub(super) fn find_steps<'a>(plan: &'a Plan, section: &'a SectionStatus) -> Vec<FaultStep<'a>> {
@@ -31,8 +29,7 @@ pub(super) fn find_steps<'a>(plan: &'a Plan, section: &'a SectionStatus) -> Vec<
     let faults = steps.filter_map(|(phase, status)| {
         let started_at = status.started_at?;
         let plan = plan.step(section.section, phase, &status.name).filter(|it| it.action.injection().is_some())?;
-        let is_measured = section.section != SectionKind::Cycle || !plan.residue_monitors.is_empty();
-        Some(FaultStep { phase, plan, status, started_at, is_measured })
+        Some(FaultStep { phase, plan, status, started_at })
     });
     faults.collect()
 }
@@ -51,8 +48,9 @@ pub(super) fn note(
 ) {
     // At the end of its phase, a repeated injection stands for all of its faults.
     let is_single = |step: &&FaultStep<'_>| !step.status.outputs.contains_key(InjectStep::INJECTIONS);
-    let ended =
-        steps.iter().filter(|step| step.is_measured && step.status.state.is_final() && step.status.fault().is_some());
+    let ended = steps
+        .iter()
+        .filter(|step| !step.plan.is_unseen && step.status.state.is_final() && step.status.fault().is_some());
     let mut ended: Vec<_> = ended.filter(is_single).filter_map(|step| Some((step.status.finished_at?, step))).collect();
     ended.sort_by_key(|(finished_at, _)| *finished_at);
     for (finished_at, step) in ended {
