@@ -1,6 +1,6 @@
 //! `kubectl soak explain`: prints the section of the manual about a kind of finding. The plugin contains that page, so it fits its version.
 
-use crate::error::CliError;
+use crate::{error::CliError, output::markdown};
 use soak_api::findings::FindingKind;
 use soak_findings::words::name_kind;
 
@@ -20,9 +20,9 @@ pub(super) fn explain(id: &str) -> Result<String, CliError> {
 
 /// The gaps share one section.
 fn find_section(kind: FindingKind) -> Option<String> {
-    let title = if kind.is_gap() { "Gaps".to_owned() } else { format!("`{}`", kind.as_str()) };
+    let title = if kind.is_gap() { "Gaps".to_owned() } else { format!("`{}`", name_kind(kind)) };
     let section = MANUAL.split("\n##").find(|section| section.lines().next().is_some_and(|it| it.contains(&title)))?;
-    Some(section.trim_start_matches(['#', ' ']).replace("**", ""))
+    Some(markdown::to_text(section.trim_start_matches('#')))
 }
 
 #[cfg(test)]
@@ -33,9 +33,10 @@ mod tests {
     fn each_finding_has_its_measurement_its_fix_and_its_limits() {
         for &kind in FindingKind::ALL.iter().filter(|kind| **kind != FindingKind::Other) {
             let text = explain(&format!("{}/subject", name_kind(kind))).unwrap();
-            let parts = ["What we measured.", "Why it matters.", "Fix.", "```", "When it can be wrong."];
+            let parts = ["What we measured.", "Why it matters.", "Fix.", "\n\n    ", "When it can be wrong."];
             let is_whole = kind.is_gap() || parts.iter().all(|part| text.contains(part));
-            assert!(is_whole && text.contains(kind.as_str()), "{text}");
+            assert!(is_whole && text.contains(&name_kind(kind)), "{text}");
+            assert!(!["```", "](", "| ---", "**"].iter().any(|markup| text.contains(markup)), "{text}");
         }
         assert!(explain("leek").unwrap_err().to_string().contains("no-recovery, leak"));
     }
