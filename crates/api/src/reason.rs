@@ -68,27 +68,27 @@ reasons! {
     /// `spec.suspend` is set.
     Suspended = "Suspended", "Use `kubectl soak resume`, or set `spec.suspend` to `false`";
     /// A cycle has failed, and its objects stay for inspection because of `spec.holdOnFailure`.
-    HeldOnFailure = "HeldOnFailure";
+    HeldOnFailure = "HeldOnFailure", "Inspect the objects, and then use `kubectl soak resume`";
     /// The run has met its criteria.
     CriteriaMet = "CriteriaMet";
     /// More cycles failed than the failure policy allows.
     FailurePolicyExceeded = "FailurePolicyExceeded", "Read the failure of the last cycle in the message";
     /// The run has not met its criteria.
-    CriteriaNotMet = "CriteriaNotMet", "Set `minSuccessRate`";
+    CriteriaNotMet = "CriteriaNotMet", "Read the findings with `kubectl soak get`. Each has its own fix";
     /// There is not enough data for a verdict, or no cycle has tested a required fault.
-    Inconclusive = "Inconclusive";
+    Inconclusive = "Inconclusive", "Follow the fix of each gap that `kubectl soak get` prints, and rerun the run";
     /// The run is inconclusive only because no comparable earlier run exists. Later runs of the schedule use it as their baseline.
     NoBaseline = "NoBaseline", "Nothing. The next run is compared with this one";
     /// The run in `criteria.baseline` can't be read or is not comparable.
-    BaselineUnusable = "BaselineUnusable";
+    BaselineUnusable = "BaselineUnusable", "Name a finished run with the same spec whose records still exist";
     /// The run was active for longer than its `activeDeadline`, or a background pod or Job for longer than its `activeDeadlineSeconds`.
-    DeadlineExceeded = "DeadlineExceeded";
+    DeadlineExceeded = "DeadlineExceeded", "Increase that deadline, or shorten the work";
     /// `spec.abort` was set.
     Aborted = "Aborted";
     /// The object is being deleted, or another client has deleted it.
     Deleted = "Deleted";
     /// The setup failed, so no cycle started.
-    SetupFailed = "SetupFailed", "After a failed cleanup, check whether objects remain";
+    SetupFailed = "SetupFailed", "Correct the step that the message names, and rerun the run";
     /// The cleanup failed, so changes by the run may remain.
     CleanupFailed = "CleanupFailed", "After a failed cleanup, check whether objects remain";
     /// The API server accepted the spec in a dry run.
@@ -138,17 +138,17 @@ reasons! {
     /// No alert is firing.
     NoAlertsFiring = "NoAlertsFiring";
     /// A monitor can't be evaluated. The alert about this has the same name.
-    MonitorFailed = "MonitorFailed";
+    MonitorFailed = "MonitorFailed", "Correct the query, the address or the permission that the message names";
     /// All records are in the object store.
     RecordsStored = "RecordsStored";
     /// The object store does not accept records. They are stored in ConfigMaps until it recovers.
-    StoreUnavailable = "StoreUnavailable";
+    StoreUnavailable = "StoreUnavailable", "Correct the error in the message. The operator then moves the records to the store";
     /// An injection or schedule waits for its next scheduled time.
     Scheduled = "Scheduled";
     /// The kill switch is on, or the operator has not read it yet. Active faults are reverted, and no new ones are injected.
     Halted = "Halted", "Delete the ConfigMap `soak-kill-switch` in the operator's namespace. If it doesn't exist, check that the operator can list and watch ConfigMaps there";
     /// An injection belongs to a run, but the step attempt that created it is not active.
-    StepNotActive = "StepNotActive";
+    StepNotActive = "StepNotActive", "Delete the injection, or remove its `metadata.ownerReferences` to inject the fault without the run";
     /// An injection was skipped, because it was due in one of its `forbiddenTimes`.
     ForbiddenTime = "ForbiddenTime";
     /// No object matches the target of an injection.
@@ -177,13 +177,13 @@ reasons! {
     /// peer was replaced, which makes the cycle inconclusive; or the cluster ignores NetworkPolicies, which fails the injection.
     NoEffect = "NoEffect", "Check the target, the peers and the condition in `effect`, or use `mode: Node`";
     /// The operator can't confirm that a background fault overlapped a foreground step, so the cycle has not tested the fault.
-    NoOverlap = "NoOverlap";
+    NoOverlap = "NoOverlap", "Let the fault or the foreground step last longer";
     /// The limits of the administrator don't allow the injection.
     DeniedByPolicy = "DeniedByPolicy", "`kubectl label namespace NAMESPACE soak.dev/injection=allowed`, or select fewer targets";
     /// Another injection affects the same target, or another client has changed the object at the same time.
     Conflict = "Conflict", "Wait. If the injection has failed, select a target that no other injection has created. It also fails if the operator restarts just as it finds the conflict; then create the injection again";
     /// The maximum number of injections, or of runs of a schedule, is active.
-    TooManyActive = "TooManyActive", "Wait. If the injection has failed, select a target that no other injection has created. It also fails if the operator restarts just as it finds the conflict; then create the injection again";
+    TooManyActive = "TooManyActive", "Wait until another one has ended, or ask an administrator to raise the chart value `injections.maxActive`. For a schedule, abort some of its runs";
     /// The API server would reject the previous value of a field that the fault changes, or the fault would destroy data.
     Irreversible = "Irreversible", "Follow the advice in the message. If the fault patches a pod, patch the pod's workload instead";
     /// The fault would not change its target.
@@ -213,17 +213,17 @@ reasons! {
     /// Another client changed the target before the fault was injected, or reverted any part of the fault before its deadline.
     TargetModified = "TargetModified", "[Exclude the field](../how-to/use-gitops.md#keep-faults-from-being-reverted) from the other tool";
     /// The API server or an admission webhook does not respond, or is overloaded.
-    ServerUnavailable = "ServerUnavailable";
+    ServerUnavailable = "ServerUnavailable", "Wait. If it lasts, check the API server and the webhook that the message names";
     /// The API server has returned an unexpected error.
-    ServerError = "ServerError";
+    ServerError = "ServerError", "Read the message, and then the log of the API server";
     /// The operator can't act as the service account, because the namespace is not in `rbac.tenantNamespaces` of the chart.
     ImpersonationDenied = "ImpersonationDenied", "[Allow runs in the namespace](../how-to/install.md#allow-runs-in-another-namespace)";
     /// The service account of a pod does not exist.
-    ServiceAccountNotFound = "ServiceAccountNotFound";
+    ServiceAccountNotFound = "ServiceAccountNotFound", "Create the service account, or correct its name";
     /// The request exceeds a `ResourceQuota`.
     QuotaExceeded = "QuotaExceeded", "Increase the quota or `pendingTimeout`, or reduce `resources.requests`";
     /// The namespace is being deleted.
-    NamespaceTerminating = "NamespaceTerminating";
+    NamespaceTerminating = "NamespaceTerminating", "Wait until the namespace is deleted, and create it again";
     /// The Pod Security level of the namespace does not allow the pod.
     PodSecurity = "PodSecurity", "Set the [security context](../explanation/security.md#pods-of-steps) of the step";
     /// An admission webhook or policy has rejected the object.
@@ -231,27 +231,27 @@ reasons! {
     /// A required admission webhook does not respond.
     WebhookUnavailable = "WebhookUnavailable", "Repair the webhook that the message names, or exclude the namespace from it";
     /// The object, or a field of the step, is invalid.
-    Invalid = "Invalid";
+    Invalid = "Invalid", "Correct the field that the message names";
     /// An expression can't be evaluated, or returns a value of the wrong type.
     InvalidExpression = "InvalidExpression", "The message lists the values that exist. See [Missing values](expressions.md#missing-values)";
     /// The cluster responds.
     Reachable = "Reachable";
     /// The API server of the cluster does not respond.
-    Unreachable = "Unreachable";
+    Unreachable = "Unreachable", "Check the address in the kubeconfig, and that the pods of the operator can reach it";
     /// The API server of the cluster rejects the credentials in the kubeconfig.
-    Unauthorized = "Unauthorized";
+    Unauthorized = "Unauthorized", "Put current credentials into the Secret with the kubeconfig";
     /// The Secret with the kubeconfig does not exist.
-    SecretNotFound = "SecretNotFound";
+    SecretNotFound = "SecretNotFound", "Create the Secret in the namespace of the run";
     /// The Secret has no valid kubeconfig, or no valid URL for notifications.
-    SecretInvalid = "SecretInvalid";
+    SecretInvalid = "SecretInvalid", "Correct the key of the Secret that the message names";
     /// The container exited with a code other than 0.
     NonZeroExit = "NonZeroExit", "Read the log of the step in the report";
     /// The container exceeded its memory limit.
     OomKilled = "OOMKilled", "Increase `resources.limits.memory` of the step";
     /// The container runtime could not start the container, for example because its command does not exist.
-    StartError = "StartError";
+    StartError = "StartError", "Check that the image has the command, and that its user may execute it";
     /// An init container failed.
-    InitContainerFailed = "InitContainerFailed";
+    InitContainerFailed = "InitContainerFailed", "Read the logs of that time with `kubectl soak logs --failed`";
     /// The pod was created.
     Created = "Created";
     /// The init containers of the pod are running.
@@ -267,9 +267,9 @@ reasons! {
     /// The pod refers to a Secret or ConfigMap that does not exist.
     CreateContainerConfigError = "CreateContainerConfigError", "Create it, for example in the setup";
     /// The container runtime could not create the container.
-    CreateContainerError = "CreateContainerError";
+    CreateContainerError = "CreateContainerError", "Correct the command or the volume that the message names";
     /// The container runtime could not run the container.
-    RunContainerError = "RunContainerError";
+    RunContainerError = "RunContainerError", "Correct the command or the volume that the message names";
     /// No node has room for the pod.
     Unschedulable = "Unschedulable", "Reduce `resources.requests`, or increase `pendingTimeout` if nodes are added automatically";
     /// The node or another client evicted the pod.
@@ -281,33 +281,33 @@ reasons! {
     /// The node of the pod was shut down.
     NodeShutdown = "NodeShutdown", "Add `retry: {limit: 2, when: failure.transient}`";
     /// The node rejected the pod.
-    NodeRefused = "NodeRefused";
+    NodeRefused = "NodeRefused", "Add `retry: {limit: 2, when: failure.transient}`";
     /// Another client deleted the pod.
     PodDeleted = "PodDeleted", "Check whether a fault or a cleanup script selects the pods of steps";
     /// The pod failed without a reason from Kubernetes.
-    PodFailed = "PodFailed";
+    PodFailed = "PodFailed", "Read the logs of that time with `kubectl soak logs --failed`";
     /// The Job failed without a reason from Kubernetes. With one, such as `BackoffLimitExceeded`, the step has that reason.
-    JobFailed = "JobFailed";
+    JobFailed = "JobFailed", "Read the logs of that time with `kubectl soak logs --failed`";
     /// Another field manager owns a field that an `apply` step sets.
-    ApplyConflict = "ApplyConflict";
+    ApplyConflict = "ApplyConflict", "Leave the field out of the step, or set `force: true` to take it over";
     /// A condition of an `assert` step is false.
-    AssertionFailed = "AssertionFailed";
+    AssertionFailed = "AssertionFailed", "Read the logs of that time with `kubectl soak logs --failed`";
     /// The failure condition of a step or fault is true.
     ConditionFailed = "ConditionFailed", "The system did not behave as expected";
     /// The server can't be reached.
     ConnectionFailed = "ConnectionFailed", "Try the URL from a pod in the operator's namespace";
     /// The connection to the server was interrupted.
-    RequestFailed = "RequestFailed";
+    RequestFailed = "RequestFailed", "Add `retry` if the request can be repeated";
     /// The response of the server does not meet the success condition.
     UnexpectedResponse = "UnexpectedResponse", "Try the URL from a pod in the operator's namespace";
     /// The address of the server is in a denied network.
     AddressForbidden = "AddressForbidden", "Use a `pod` step, or ask for an [exception](../explanation/security.md#networks-that-tenants-can-reach)";
     /// The namespace uses its share of the operator's memory, so the response can't be read.
-    OutOfMemory = "OutOfMemory";
+    OutOfMemory = "OutOfMemory", "Request smaller responses, or ask an administrator to raise the [memory of the operator](limits.md#memory)";
     /// The injection of an `inject` step failed. The message has the reason.
-    InjectionFailed = "InjectionFailed";
+    InjectionFailed = "InjectionFailed", "Follow the fix for the reason in the message";
     /// No object responds to the probe that selects targets.
-    ProbeFailed = "ProbeFailed";
+    ProbeFailed = "ProbeFailed", "Check the port and the path of the probe, and that the objects are ready";
     /// The phase ended before the condition of a background step was true, or before the step was ready again after a retry.
     Unfinished = "Unfinished", "Move it to the end of the phase without `background`, or use a [monitor](monitors.md)";
     /// A step did not stop within five minutes.
@@ -315,7 +315,7 @@ reasons! {
     /// The operator crashed before it could start a step attempt. The next attempt follows.
     AttemptLost = "AttemptLost";
     /// A load can't start, its first requests or its script have failed, or it has reached `stopAtFailureRate` or `abortOnFail`. The message has the cause.
-    LoadFailed = "LoadFailed";
+    LoadFailed = "LoadFailed", "Correct the cause in the message. `kubectl logs -l soak.dev/load=NAME` has the output of the load";
     /// The run has too many tracked objects.
     TooManyObjects = "TooManyObjects", "Set `deleteAfter: Phase` or `Cycle`";
 }

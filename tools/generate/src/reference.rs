@@ -89,7 +89,7 @@ fn reasons() -> Page {
         rows
     };
     let with_fix = |[name, meaning]: [String; 2]| {
-        let fix = Reason::from(name.trim_matches('`')).fix().unwrap_or_default();
+        let fix = Reason::from(name.trim_matches('`')).fix().unwrap_or("Nothing");
         [name, meaning, fix.to_owned()]
     };
     let introduction = "To see the conditions and events of an object, use `kubectl describe`. Scripts can rely on \
