@@ -2321,8 +2321,8 @@ spec:
                   description: Load that lasts from the first cycle to the last one.
                   properties:
                     connectionHint:
-                      description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
-                      maxLength: 512
+                      description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy. With it, a built-in load first waits for a connection, because policies admit a new pod late.
+                      maxLength: 1024
                       nullable: true
                       type: string
                     env:
@@ -5602,8 +5602,8 @@ spec:
                             nullable: true
                             properties:
                               connectionHint:
-                                description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
-                                maxLength: 512
+                                description: Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy. With it, a built-in load first waits for a connection, because policies admit a new pod late.
+                                maxLength: 1024
                                 nullable: true
                                 type: string
                               duration:
@@ -11129,6 +11129,9 @@ spec:
                   hasDefaultPath:
                     description: Whether the load only sends the request of a probe, because the user has named none.
                     type: boolean
+                  hasProxy:
+                    description: Whether the pods call their dependencies through a proxy, such as that of a service mesh.
+                    type: boolean
                   image:
                     description: Image of that container.
                     nullable: true
@@ -11158,6 +11161,10 @@ spec:
                           type: string
                       type: object
                     type: array
+                  loadBalancer:
+                    description: Kind and name of an object that puts a load balancer in front of the pods.
+                    nullable: true
+                    type: string
                   longer:
                     description: Longer test, which would find slower leaks.
                     nullable: true

@@ -22,6 +22,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]
+  # Has the addresses of the API server, which network faults don't affect.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [kubernetes]
+    verbs: [get]
 ---
 # Source: soak-operator/templates/rbac.yaml
 # Permissions in watchNamespace, or in all namespaces if that is empty.

@@ -76,7 +76,7 @@ enum StartError {
 /// Runs the operator until it receives a signal.
 pub fn main(mut options: Options) -> ExitCode {
     match options.command.take() {
-        Some(Command::Helper(command)) => return soak_helper::main(command),
+        Some(Command::Helper(command)) => return soak_helper::main(*command),
         Some(Command::AbortAll { timeout }) => return abort(options.watch_namespace.as_deref(), timeout),
         None => {}
     }

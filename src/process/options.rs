@@ -85,7 +85,7 @@ pub(super) enum Command {
         timeout: soak_api::Duration,
     },
     #[command(flatten)]
-    Helper(soak_helper::Command),
+    Helper(Box<soak_helper::Command>),
 }
 
 /// Networks that users can reach through the operator with HTTP requests, kubeconfigs and object stores.

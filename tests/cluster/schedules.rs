@@ -289,6 +289,7 @@ async fn schedules_in_documentation_and_examples_are_valid() {
         };
         send("soakschedules", &object).await;
         let mut schedule: SoakSchedule = serde_json::from_value(object).unwrap();
+        schedule.spec = soak_generator::fleet::with_any_workload(schedule.spec).unwrap();
         schedule.metadata.uid = Some("00000000-0000-0000-0000-000000000000".into());
         send("soakruns", &schedule.run("created", None)).await;
     }

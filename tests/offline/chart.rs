@@ -184,7 +184,7 @@ fn operator_has_permissions_only_in_tenant_namespaces() {
 #[test]
 fn watched_namespace_limits_permissions() {
     let objects = render("soak-operator", &["--set=watchNamespace=team"]);
-    assert_eq!(permissions(&objects, ""), ["get customresourcedefinitions", "get namespaces"]);
+    assert_eq!(permissions(&objects, ""), ["get customresourcedefinitions", "get namespaces", "get endpointslices"]);
     let granted = permissions(&objects, "team");
     for permission in ["get,list,watch pods", "get,impersonate serviceaccounts", "patch,update soakruns/status"] {
         assert!(granted.iter().any(|it| it == permission), "{permission}: {granted:#?}");
@@ -353,8 +353,15 @@ fn role_for_tests_is_optional_and_has_exactly_what_tests_need() {
     let mut needed = BTreeSet::new();
     for requirement in soak_plan::permissions::for_test().known {
         let group = requirement.api_version.rsplit_once('/').map_or("", |(group, _)| group);
-        let plural =
-            format!("{}s", requirement.kind.to_lowercase().replace("policy", "policie").replace("ingress", "ingresse"));
+        let plural = format!(
+            "{}s",
+            requirement
+                .kind
+                .to_lowercase()
+                .replace("policy", "policie")
+                .replace("ingress", "ingresse")
+                .replace("podmetrics", "pod")
+        );
         let resource = format!("{plural}/{}", requirement.subresource);
         needed
             .extend(requirement.verbs.iter().map(|verb| format!("{verb} {group} {}", resource.trim_end_matches('/'))));

@@ -37,6 +37,11 @@ rules:
   - apiGroups: [""]
     resources: [namespaces]
     verbs: [get]
+  # Has the addresses of the API server, which network faults don't affect.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [kubernetes]
+    verbs: [get]
 ---
 {{ include "soak-operator.binding" (dict "root" . "role" $fullname) }}
 ---

@@ -16,6 +16,8 @@ rules:
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch, watch]}
   - {apiGroups: [apps], resources: [replicasets], verbs: [delete, list]}
   - {apiGroups: [argoproj.io], resources: [rollouts], verbs: [get, list, patch, watch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
+  - {apiGroups: [metrics.k8s.io], resources: [pods], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [soak.dev], resources: [failureinjections], verbs: [create, delete, get, list, patch, watch]}

@@ -4,10 +4,7 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde_json::{Value, json};
 
 use k8s_openapi::api::core::v1::Pod;
-use soak_api::{
-    mesh::{self, PROXIES},
-    names::label,
-};
+use soak_api::{mesh::PROXIES, names::label};
 
 /// Writes the names of the containers to an annotation of a pod or a pod template.
 pub(crate) fn annotate(pod: &mut Value) {
@@ -40,11 +37,6 @@ pub(crate) fn have_succeeded(pod: &DynamicObject) -> Option<bool> {
 /// Returns the container that `kubectl exec` would choose, except that proxies of service meshes come last.
 pub(crate) fn application(pod: &Pod) -> Option<&str> {
     choose_application(pod, pod.spec.iter().flat_map(|spec| &spec.containers).map(|container| container.name.as_str()))
-}
-
-/// Returns the container with the proxy of a service mesh.
-pub(crate) fn proxy(pod: &Pod) -> Option<&str> {
-    mesh::proxy(pod.spec.as_ref()?)
 }
 
 /// Returns the [`application`] among the names of the containers of a pod.

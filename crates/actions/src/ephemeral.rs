@@ -205,6 +205,15 @@ pub(crate) fn names(pod: &Pod) -> impl Iterator<Item = &str> {
 pub(crate) fn state(pod: &Pod, name: &str) -> Option<State> {
     let image = find(pod, name)?.image.as_deref().unwrap_or_default();
     Some(match reported_state(pod, name) {
+        Some(state) if has_wrong_architecture(state) => {
+            let node = pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref()).unwrap_or_default();
+            let message = format!("build the image {image} for the architecture of node {node} too");
+            if state.terminated.is_some() {
+                State::Exited { status: ExitStatus::NotStarted, message }
+            } else {
+                State::Stuck(message)
+            }
+        }
         Some(ContainerState { terminated: Some(end), .. }) => {
             let message = end.message.clone().filter(|it| !it.is_empty());
             let message = message.unwrap_or_else(|| format!("exit code {}", end.exit_code));
@@ -220,6 +229,13 @@ pub(crate) fn state(pod: &Pod, name: &str) -> Option<State> {
         },
         _ => State::Starting,
     })
+}
+
+/// Returns whether a node can't execute or pull an image. Only the messages of the kernel and of the runtime say that.
+fn has_wrong_architecture(ContainerState { terminated, waiting, .. }: &ContainerState) -> bool {
+    let end = terminated.as_ref().and_then(|it| it.message.as_ref());
+    let message = end.or(waiting.as_ref().and_then(|it| it.message.as_ref()));
+    message.is_some_and(|text| ["exec format error", "no match for platform"].iter().any(|it| text.contains(it)))
 }
 
 /// Returns the value of an option in the command of an ephemeral container.
@@ -283,5 +299,16 @@ mod tests {
         assert_eq!((&container["securityContext"], &container["targetContainerName"]), (&expected, &json!("shop")));
         assert_eq!(container["command"][1], "Shop$$$$Lambda $$(HOME)");
         assert_eq!((stopper(&pod, "first"), state(&pod, "second")), (None, None));
+    }
+
+    #[test]
+    fn image_for_another_architecture_is_named() {
+        let end = json!({"terminated": {"exitCode": 255, "message": "exec /soak-operator: exec format error"}});
+        let pod = json!({
+            "spec": {"nodeName": "arm", "containers": [], "ephemeralContainers": [{"name": "a", "image": "soak:1"}]},
+            "status": {"ephemeralContainerStatuses": [{"name": "a", "state": end}]},
+        });
+        let Some(State::Exited { message, .. }) = state(&serde_json::from_value(pod).unwrap(), "a") else { panic!() };
+        assert_eq!(message, "build the image soak:1 for the architecture of node arm too");
     }
 }

@@ -201,7 +201,7 @@ mod tests {
     #[test]
     fn each_option_has_names_of_command_and_of_spec() {
         let command = <TestOptions as clap::Args>::augment_args(clap::Command::new("test"));
-        let sources = [TestOption::K6, TestOption::Locust, TestOption::Openapi];
+        let sources = [TestOption::K6, TestOption::Locust, TestOption::Openapi, TestOption::Oauth2];
         for option in TestOption::VARIANTS.iter().filter(|option| !sources.contains(option)) {
             let argument = command.get_arguments().find(|it| it.get_long() == Some(option.into()));
             assert_eq!(argument.unwrap().get_id().as_str().to_lower_camel_case(), option.field());

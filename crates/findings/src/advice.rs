@@ -1,7 +1,9 @@
 //! Fix for each kind of finding, and the way to allow it. `docs/reference/findings.md` has the long form.
 
+use crate::recovery_advice::Caller;
 use crate::{reader::Allow, recovery_advice, words};
 use soak_analysis::load::cause;
+use soak_api::findings::PodState;
 use soak_api::{
     MetricName, Reason, RequestFigure, advice,
     advice::{Advice, TestOption},
@@ -140,7 +142,8 @@ pub(crate) fn for_incident(
     incident: &Incident,
     fault: Option<&Fault>,
     requests: Option<RequestEffect>,
-    runtime: Option<Runtime>,
+    state: Option<&PodState>,
+    caller: Caller,
 ) -> Remedy {
     let own = match incident.source.clone() {
         Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(Allow::Line { monitor }),
@@ -153,10 +156,8 @@ pub(crate) fn for_incident(
         IncidentKind::NoRecovery if incident.diagnosis == Some(Diagnosis::Overload) => {
             (OVERLOAD.into(), of_fault(Allow::Fault))
         }
-        IncidentKind::NoRecovery => {
-            (recovery_advice::find(fault, incident.state.as_ref(), runtime), of_fault(Allow::SlowRecovery))
-        }
-        IncidentKind::Restart(cause) => (for_restart(cause, fault, requests, runtime), of_fault(Allow::Fault)),
+        IncidentKind::NoRecovery => (recovery_advice::find(fault, state, caller), of_fault(Allow::SlowRecovery)),
+        IncidentKind::Restart(cause) => (for_restart(cause, fault, requests, caller), of_fault(Allow::Fault)),
         IncidentKind::LogMatch => (LOG_MATCH.into(), own),
         IncidentKind::Alert => ("compare the time of the alert with the faults in the timeline".into(), own),
         IncidentKind::Step => (for_reason(&incident.reason), own),
@@ -166,18 +167,13 @@ pub(crate) fn for_incident(
 
 const LOG_MATCH: &str = "fix the error that the line reports; kubectl soak logs --failed shows the lines around it";
 
-fn for_restart(
-    cause: RestartCause,
-    fault: Option<&Fault>,
-    requests: Option<RequestEffect>,
-    runtime: Option<Runtime>,
-) -> String {
+fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<RequestEffect>, caller: Caller) -> String {
     let peers = fault.and_then(|fault| fault.peers.as_ref().map(|_| words::peers(fault)));
     let has = |behavior| fault.filter(|fault| fault.behavior == Some(behavior));
     match (cause, peers) {
         // The kill has freed the pod, and a more tolerant probe would make the outage longer.
         (RestartCause::LivenessProbe, _) if let Some(fault) = has(ExperimentKind::DeadConnections) => {
-            recovery_advice::add_timeout(&words::peers(fault), runtime)
+            recovery_advice::add_timeout(&words::peers(fault), caller)
         }
         (RestartCause::LivenessProbe, Some(peers)) if requests == Some(RequestEffect::Hang) => format!(
             "use a tcpSocket probe, or serve the probe from a separate thread, because calls that wait for {peers} occupy all workers; also give these calls a short timeout"

@@ -104,6 +104,13 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
+    fn caller(&self) -> recovery_advice::Caller {
+        recovery_advice::Caller {
+            runtime: self.incidents.runtime,
+            has_proxy: self.plan.is_some_and(|plan| plan.has_proxy),
+        }
+    }
+
     fn new(summary: &'a SummaryRecord, sections: &'a [&'a CycleRecord]) -> Self {
         Self {
             summary,

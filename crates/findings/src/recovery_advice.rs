@@ -11,22 +11,31 @@ pub(crate) const SUBSCRIBE_AGAIN: &str =
     "whenever a connection is lost, connect and subscribe again, in a loop with a backoff; a newer client may do that";
 const RESOLVE_AGAIN: &str = "resolve the name again whenever a connection fails, and cache its addresses for only seconds; or call a Service with a cluster IP";
 
-/// Returns the fix. `runtime` is that of the containers, if it is known.
-pub(crate) fn find(fault: Option<&Fault>, state: Option<&PodState>, runtime: Option<Runtime>) -> String {
+/// Facts about the way in which the pods call their dependencies.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Caller {
+    /// Runtime of the containers, if it is known.
+    pub(crate) runtime: Option<Runtime>,
+    /// Whether a proxy acknowledges all that the containers send.
+    pub(crate) has_proxy: bool,
+}
+
+/// Returns the fix.
+pub(crate) fn find(fault: Option<&Fault>, state: Option<&PodState>, caller: Caller) -> String {
     let kind = fault.and_then(|fault| fault.behavior);
-    let Some(PodState { kind: state, dependency, connections }) = state else { return for_fault(fault, runtime) };
+    let Some(PodState { kind: state, dependency, connections }) = state else { return for_fault(fault, caller) };
     match (state, kind) {
         (PodStateKind::OldAddress, _) => RESOLVE_AGAIN.into(),
         (PodStateKind::Flooded, _) => format!(
             "keep an empty cache from overloading {dependency}: let one request load each key, and store its result even if that request has timed out"
         ),
-        (_, Some(ExperimentKind::Crash)) => for_fault(fault, runtime),
+        (_, Some(ExperimentKind::Crash)) => for_fault(fault, caller),
         (PodStateKind::Stopped, _) => SUBSCRIBE_AGAIN.into(),
         (_, Some(ExperimentKind::Burst)) if *connections > Some(1) => format!(
             "don't let a request wait for a second connection to {dependency} while it holds the first one, and limit each wait for the pool"
         ),
-        (PodStateKind::Silent, Some(kind)) if kind.is_of_network() => add_timeout(dependency, runtime),
-        (PodStateKind::Silent, _) => for_fault(fault, runtime),
+        (PodStateKind::Silent, Some(kind)) if kind.is_of_network() => add_timeout(dependency, caller),
+        (PodStateKind::Silent, _) => for_fault(fault, caller),
         (PodStateKind::NoNewConnection, _) => {
             format!(
                 "return each connection to {dependency} to its pool, on errors too, and replace those that are broken"
@@ -53,27 +62,32 @@ pub(crate) fn describe(PodState { kind, dependency, connections }: &PodState) ->
 }
 
 /// Returns the fix for calls that wait without a timeout.
-pub(crate) fn add_timeout(dependency: &str, runtime: Option<Runtime>) -> String {
+pub(crate) fn add_timeout(dependency: &str, caller: Caller) -> String {
     let is_postgres = dependency.split([',', ' ']).any(|name| name.ends_with(":5432") || name == "5432");
-    let setting = match (runtime, is_postgres) {
+    let setting = match (caller.runtime, is_postgres) {
         (Some(Runtime::Go), _) => ", as with a deadline in the context of each call",
         (Some(Runtime::Jvm), true) => ", as with socketTimeout of JDBC",
         (Some(Runtime::Node | Runtime::Bun | Runtime::Deno), true) => ", as with query_timeout of node-postgres",
         (Some(Runtime::DotNet), true) => ", as with Command Timeout of Npgsql",
+        (Some(Runtime::Other) | None, _) if caller.has_proxy => "",
         (Some(Runtime::Other), true) => ", as with tcp_user_timeout of libpq",
         (None, true) => ", as with tcp_user_timeout of libpq, socketTimeout of JDBC, or query_timeout of node-postgres",
         (_, false) => "",
     };
-    format!(
-        "let the drivers for {dependency} close a connection that doesn't respond: set a socket or query timeout, or TCP_USER_TIMEOUT{setting}"
-    )
+    // `TCP_USER_TIMEOUT` counts only unacknowledged data.
+    let timeouts = if caller.has_proxy {
+        "a timeout for queries or reads"
+    } else {
+        "a socket or query timeout, or TCP_USER_TIMEOUT"
+    };
+    format!("let the drivers for {dependency} close a connection that doesn't respond: set {timeouts}{setting}")
 }
 
-fn for_fault(fault: Option<&Fault>, runtime: Option<Runtime>) -> String {
+fn for_fault(fault: Option<&Fault>, caller: Caller) -> String {
     use ExperimentKind as Kind;
     let peers = fault.map_or_default(words::peers);
     match fault.and_then(|fault| fault.behavior) {
-        Some(Kind::DeadConnections) => add_timeout(&peers, runtime),
+        Some(Kind::DeadConnections) => add_timeout(&peers, caller),
         Some(Kind::Stall | Kind::Hang) => {
             format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
         }
@@ -93,6 +107,19 @@ fn for_fault(fault: Option<&Fault>, runtime: Option<Runtime>) -> String {
         }
         Some(Kind::BadNetwork) | None => {
             "give calls a deadline and connect again after errors; the report shows where the pods waited".into()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeout_behind_proxy_does_not_rely_on_acknowledgments() {
+        for runtime in [None, Some(Runtime::Other), Some(Runtime::Node)] {
+            let fix = |has_proxy| add_timeout("db:5432", Caller { runtime, has_proxy }).to_lowercase();
+            assert!(fix(false).contains("tcp_user_timeout") && !fix(true).contains("tcp_user_timeout"), "{runtime:?}");
         }
     }
 }

@@ -6,6 +6,7 @@ use crate::{
     Found, Rank, Role, Run, advice, circumstances, gaps, recovery_advice, rules,
     words::{self, count, counted, quote},
 };
+use soak_api::findings::PodStateKind;
 use soak_api::{
     Reason,
     checkpoint::{Cause, SectionKind},
@@ -18,9 +19,24 @@ use soak_api::{
 const LAST_WORDS: TimeDelta = TimeDelta::minutes(1);
 
 pub(crate) fn find<'a>(run: &'a Run<'_>) -> impl Iterator<Item = Found> + 'a {
-    let mut all: Vec<&Incident> = run.incidents.failures.iter().collect();
+    let mut all: Vec<&Incident> = run.incidents.failures.iter().filter(|it| !repeats_line(run, it)).collect();
     all.sort_by_key(|incident| std::cmp::Reverse(incident.sections));
     all.into_iter().map(|incident| describe(run, incident))
+}
+
+/// Returns whether another monitor has reported the same line of a log. The name decides between them, so that the ID is stable.
+fn repeats_line(run: &Run<'_>, incident: &Incident) -> bool {
+    let first_line = |monitor| lines(run, Some(monitor)).next().map(|line| (&line.pod, &line.text));
+    let Some(own) = log_monitor(incident) else { return false };
+    let mut others = run.incidents.failures.iter().filter_map(log_monitor).filter(|other| *other < own);
+    first_line(own).is_some_and(|line| others.any(|other| first_line(other) == Some(line)))
+}
+
+fn log_monitor(incident: &Incident) -> Option<&str> {
+    match &incident.source {
+        Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => Some(monitor),
+        _ => None,
+    }
 }
 
 fn describe(run: &Run<'_>, incident: &Incident) -> Found {
@@ -54,11 +70,13 @@ fn describe(run: &Run<'_>, incident: &Incident) -> Found {
     };
     let result = run.incidents.faults.iter().find(|result| Some(&result.fault) == fault.as_ref());
     let requests = result.and_then(|result| result.outage.as_ref()).map(|outage| outage.requests);
-    let mut advice = advice::for_incident(incident, fault.as_ref(), requests, run.incidents.runtime);
+    // The connections of a proxy mix with those of the application, so only their absence says something.
+    let state = incident.state.as_ref().filter(|state| !run.caller().has_proxy || state.kind == PodStateKind::Stopped);
+    let mut advice = advice::for_incident(incident, fault.as_ref(), requests, state, run.caller());
     if kind == FindingKind::StepFailed && run.is_test() {
         advice::READ_EVENTS.clone_into(&mut advice.fix);
     }
-    let mut details = Vec::from_iter(incident.state.as_ref().and_then(recovery_advice::describe));
+    let mut details = Vec::from_iter(state.and_then(recovery_advice::describe));
     details.extend(circumstances::find_for_incident(run, incident));
     if let Some(cause) = rules::explain(run, incident) {
         details.insert(0, cause.detail);
@@ -181,12 +199,9 @@ fn describe_no_recovery(run: &Run<'_>, incident: &Incident) -> String {
 }
 
 fn describe_alert(run: &Run<'_>, incident: &Incident) -> String {
-    let line = match &incident.source {
-        Cause::Alert { monitor, .. } if incident.kind == IncidentKind::LogMatch => {
-            lines(run, Some(monitor)).next().map(|line| words::describe_line(line, run.monitor(monitor)))
-        }
-        _ => None,
-    };
+    let line = log_monitor(incident).and_then(|monitor| {
+        lines(run, Some(monitor)).next().map(|line| words::describe_line(line, run.monitor(monitor)))
+    });
     if let Some(pod) = incident.pods.first().filter(|_| run.is_test() && incident.kind == IncidentKind::LogMatch) {
         return line.unwrap_or_else(|| format!("pod {pod} logged a crash or a stack trace"));
     }

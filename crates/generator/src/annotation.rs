@@ -139,7 +139,9 @@ fn parse(text: &str) -> Result<Fields, String> {
     if let Some(name) = RESERVED.into_iter().find(|name| fields.contains_key(*name)) {
         return Err(invalid(format!("{name} must not be set")));
     }
-    let unknown = |error: fields::UnknownField| invalid(error.to_string().trim_start_matches('.').into());
+    let unknown = |error: fields::UnknownField| {
+        invalid(format!("{}: unknown field; see kubectl explain soakrun.spec.test", error.path.trim_start_matches('.')))
+    };
     fields::check_test(&fields.clone().into(), "").map_err(unknown)?;
     to_test(&WorkloadRef::default(), fields.clone()).map_err(invalid)?;
     Ok(fields)

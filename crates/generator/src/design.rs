@@ -1,5 +1,6 @@
 //! Decisions from which the spec and the plan of a soak follow.
 
+use crate::load_balancers::LoadBalancer;
 use crate::{
     Refusal, Setting, TestOptions, Workload,
     faults::{self, Cause, Faults, Omission},
@@ -14,7 +15,7 @@ use crate::{
     traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
-    advice,
+    Duration, advice,
     advice::{Advice, TestOption},
     findings::ExperimentKind,
     spec::{load::MAX_CONNECTION_RATE, monitor::MAX_USAGE_MONITORS},
@@ -71,7 +72,7 @@ impl<'a> Design<'a> {
         if workload.replicas() == 0 {
             return Err(Refusal::Impossible(
                 format!(
-                    "{} {} has no pods; if a Rollout refers to it, test rollout/NAME, and otherwise scale it up",
+                    "{} {} has no pods; if a Rollout refers to it, test rollout/NAME; if Flagger manages it, follow the guide \"Gate a canary\" (docs/how-to/gate-a-canary.md); otherwise scale it up",
                     workload.kind, workload.name
                 )
                 .into(),
@@ -90,13 +91,16 @@ impl<'a> Design<'a> {
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
         let release = release.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
         let selection = Selection::new(&options.faults, release.is_some());
-        let faults = choose_faults(&selection, workload, traffic.as_ref())?;
+        let mut faults = choose_faults(&selection, workload, traffic.as_ref())?;
+        if traffic.is_err() && workload.script.is_none() && options.faults.is_empty() {
+            fit_into_duration(&mut faults, workload, options.duration);
+        }
         let mut times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             Refusal::invalid(TestOption::Duration, format!("must be at least {minimum}{cause}"))
         })?;
         if faults.outage.is_some() {
-            let seconds = workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS);
+            let seconds = outage_seconds(workload);
             if options.duration.is_some() {
                 times.fit_outages(seconds, &faults, release.is_some());
             } else {
@@ -311,6 +315,15 @@ impl<'a> Design<'a> {
             .filter(|traffic| is_wanted && matches!(traffic.request, Request::Http { is_http2: false, .. }))
     }
 
+    pub(crate) fn load_balancer(&self) -> Option<&LoadBalancer> {
+        self.traffic.as_ref().ok()?.load_balancer.as_ref()
+    }
+
+    /// Returns the load balancer if it keeps idle connections to the pods.
+    pub(crate) fn pooling_balancer(&self) -> Option<&LoadBalancer> {
+        self.load_balancer().filter(|balancer| balancer.speaks_http)
+    }
+
     /// Returns the parts that the verdict names as not tested.
     pub(crate) fn gaps(&self) -> Vec<Omission> {
         let mut parts = self.faults.omitted.clone();
@@ -342,11 +355,18 @@ impl<'a> Design<'a> {
                 "give the workload a separate Service".into(),
             );
         }
+        if let Some(balancer) = self.load_balancer().filter(|_| self.faults.replaces_pods() || self.release.is_some()) {
+            add(
+                format!("requests through {} while pods are replaced", balancer.title),
+                "the load goes directly to the Service".into(),
+                "if a load balancer of a cloud sends to the pods, let their preStop hook wait for 30 seconds or more, and give them a longer grace period".into(),
+            );
+        }
         if let (Some(_), Err(cause @ NoLoad::NoPort(_)), None) = (&self.release, &self.traffic, &self.workload.script) {
             add("the responses of the release".into(), cause.describe(), faults::add_load());
         }
         let forbidden = self.workload.routes.forbidden.join(",");
-        if !forbidden.is_empty() && self.keep_alive_traffic().is_some_and(|it| it.load_balancer.is_none()) {
+        if !forbidden.is_empty() && self.keep_alive_traffic().is_some() && self.pooling_balancer().is_none() {
             add(
                 "the keep-alive timeout".into(),
                 "the test may not see whether a load balancer leads to the service".into(),
@@ -366,7 +386,7 @@ impl<'a> Design<'a> {
             }
         }
         if let Some(obstacle) = self.workload.inspection_obstacle.as_ref().filter(|_| !self.has_growth_check()) {
-            parts.push(Omission::without_inspector("leaks", obstacle));
+            parts.push(Omission::without_inspector("leaks", obstacle, self.workload));
         }
         parts
     }
@@ -374,7 +394,8 @@ impl<'a> Design<'a> {
     /// Returns all parts that are left out. A simpler leak check takes the place of the inspector, so the verdict doesn't name it.
     pub(crate) fn left_out(&self) -> Vec<Omission> {
         let obstacle = self.workload.inspection_obstacle.as_ref().filter(|_| self.has_growth_check());
-        let detail = obstacle.map(|it| Omission::without_inspector("leaks of the heap, sockets and threads", it));
+        let detail =
+            obstacle.map(|it| Omission::without_inspector("leaks of the heap, sockets and threads", it, self.workload));
         self.gaps().into_iter().chain(detail).collect()
     }
 
@@ -496,4 +517,26 @@ fn choose_faults(
         faults.omitted.push(Omission::new("the kill", Cause::Workload, obstacle, fix));
     }
     Ok(faults)
+}
+
+fn outage_seconds(workload: &Workload) -> u64 {
+    workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS)
+}
+
+/// Leaves out the network faults if a duration is too short for them. Without a load, they are only a smaller part of the test.
+fn fit_into_duration(faults: &mut Faults, workload: &Workload, duration: Option<Duration>) {
+    let Some(duration) = duration.filter(|_| !faults.network().is_empty()) else { return };
+    let mut minimum = Duration::from_secs(Timetable::minimum(faults, false));
+    if let Ok(times) = Timetable::new(Some(minimum), faults, false)
+        && faults.outage.is_some()
+    {
+        minimum = times.minimum_with_outage(outage_seconds(workload), faults, false);
+    }
+    if duration < minimum {
+        faults.repeated.retain(|fault| !fault.kind.is_of_network());
+        faults.outage = None;
+        let reason = advice!["the ", TestOption::Duration, " has no room for them"];
+        let fix = advice!["use ", TestOption::Duration.set(minimum), " or more"];
+        faults.omitted.push(Omission::new(faults::NETWORK_FAULTS, Cause::Limit, reason, fix));
+    }
 }

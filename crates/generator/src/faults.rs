@@ -14,6 +14,7 @@ use soak_api::{
 
 pub(crate) const NETWORK_FAULTS: &str = "the network faults";
 pub(crate) const CRASH: &str = "the crash";
+const OUTSIDE_OF_MESH: &str = "test a copy of the workload outside of the mesh";
 const CLIENT_FAULTS: &str = "the faults of clients";
 pub(crate) const ENABLE_HELPERS: &str = "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts, and to admit its privileged helpers";
 
@@ -51,8 +52,16 @@ impl Omission {
     }
 
     /// Returns a part that needs the inspector.
-    pub(crate) fn without_inspector(part: &str, obstacle: &str) -> Self {
+    pub(crate) fn without_inspector(part: &str, obstacle: &str, workload: &Workload) -> Self {
         let fix = "ask an administrator to allow ephemeral containers, as the chart value rbac.testAccounts does";
+        Self::denied(part, obstacle, fix, workload)
+    }
+
+    /// Returns a part that the cluster rules out. No administrator can change that for a sandbox.
+    fn denied(part: &str, obstacle: &str, fix: &str, workload: &Workload) -> Self {
+        if workload.is_sandboxed() {
+            return Self::new(part, Cause::Limit, obstacle, "test a copy without runtimeClassName");
+        }
         Self::new(part, Cause::Denial, obstacle, fix)
     }
 
@@ -81,7 +90,7 @@ fn find_obstacle(experiment: &Experiment, workload: &Workload, traffic: Result<&
             Omission::new("the restart", Cause::Workload, reason, "test a copy with a rolling update")
         }),
         (Need::Helper, _) if let Some(reason) = &workload.helper_obstacle => {
-            Some(Omission::new(CRASH, Cause::Denial, &**reason, ENABLE_HELPERS))
+            Some(Omission::denied(CRASH, reason, ENABLE_HELPERS, workload))
         }
         (Need::Network | Need::Helper, Err(_)) if !has_script && workload.inspection_obstacle.is_some() => {
             let part = if experiment.needs == Need::Network { NETWORK_FAULTS } else { CRASH };
@@ -104,9 +113,7 @@ fn find_obstacle(experiment: &Experiment, workload: &Workload, traffic: Result<&
             NetworkMode::Impossible(reason) if workload.uses_host_network() => {
                 Some(Omission::new(NETWORK_FAULTS, Cause::Workload, &**reason, "test a copy without hostNetwork"))
             }
-            NetworkMode::Impossible(reason) => {
-                Some(Omission::new(NETWORK_FAULTS, Cause::Denial, &**reason, ENABLE_HELPERS))
-            }
+            NetworkMode::Impossible(reason) => Some(Omission::denied(NETWORK_FAULTS, reason, ENABLE_HELPERS, workload)),
             NetworkMode::EphemeralContainer | NetworkMode::Node => None,
         },
         (_, Err(cause)) => {
@@ -138,6 +145,8 @@ pub(crate) struct Faults {
     pub(crate) lifecycle: Option<&'static Experiment>,
     /// Number of short stalls after the long one. A long one outlasts most retries, which then can't store a write twice.
     pub(crate) short_stalls: u64,
+    /// Whether a service mesh hides which dependency a connection leads to.
+    is_in_mesh: bool,
     /// Selected ones that the soak can't have, and what the others can't show.
     pub(crate) omitted: Vec<Omission>,
 }
@@ -162,6 +171,17 @@ impl Faults {
                 None => obstacles.push((obstacle, vec![experiment])),
             }
         }
+        faults.is_in_mesh = workload.proxy.is_some();
+        if let Some(proxy) = workload.proxy.as_ref().filter(|_| !faults.network().is_empty()) {
+            faults.outage = None;
+            let reason = format!("the connections are those of the proxy {proxy}");
+            faults.omitted.push(Omission::new(
+                "each dependency alone, and the number of its connections",
+                Cause::Limit,
+                reason,
+                OUTSIDE_OF_MESH,
+            ));
+        }
         if traffic.is_ok_and(|traffic| traffic.writes().is_some())
             && faults.repeated.iter().any(|it| it.kind == ExperimentKind::Stall)
         {
@@ -178,15 +198,16 @@ impl Faults {
                 (!faults.repeated.is_empty()).then_some("what faults leave behind"),
                 faults.lifecycle.map(|_| "how the pods start, stop and idle"),
             ];
-            faults.omitted.extend(parts.into_iter().flatten().map(|part| Omission::without_inspector(part, obstacle)));
+            faults
+                .omitted
+                .extend(parts.into_iter().flatten().map(|part| Omission::without_inspector(part, obstacle, workload)));
         }
         // The other clients wait for a response, which shows whether they have passed the proxy.
         let is_silent = |it: &&Experiment| matches!(it.kind, ExperimentKind::Abort | ExperimentKind::ConnectAndClose);
         let silent: Vec<&Experiment> = faults.repeated.iter().copied().filter(is_silent).collect();
         if let Some(proxy) = workload.proxy.as_ref().filter(|_| !silent.is_empty()) {
             let part = format!("whether the clients of {} reach the application", names(&silent));
-            let (reason, fix) =
-                (format!("the proxy {proxy} accepts them"), "test a copy of the workload outside of the mesh");
+            let (reason, fix) = (format!("the proxy {proxy} accepts them"), OUTSIDE_OF_MESH);
             faults.omitted.push(Omission::new(part, Cause::Limit, reason, fix));
         }
         faults
@@ -215,7 +236,7 @@ impl Faults {
 
     /// Returns the fault that finds the dependencies for the outages. Dead connections would miss those with short connections.
     pub(crate) fn scout(&self) -> Option<&'static Experiment> {
-        self.network().into_iter().find(|fault| fault.kind != ExperimentKind::DeadConnections)
+        self.network().into_iter().find(|fault| fault.kind != ExperimentKind::DeadConnections && !self.is_in_mesh)
     }
 
     /// Returns the burst, if it occurs once more before the restart. The faults of the network have emptied the pools by then.

@@ -106,7 +106,7 @@ impl Design<'_> {
     }
 
     fn keeps_connections_idle(&self) -> bool {
-        self.keep_alive_traffic().is_some_and(|traffic| traffic.load_balancer.is_some())
+        self.keep_alive_traffic().is_some() && self.pooling_balancer().is_some()
     }
 
     /// Returns whether the load only sends the request of a probe.
@@ -153,6 +153,8 @@ impl Design<'_> {
                 .map(|it| LeftOut { part: cut(&it.part), reason: cut(&it.reason), ..it })
                 .collect(),
             settings: crate::settings::describe(workload, self.options),
+            load_balancer: self.load_balancer().map(|balancer| balancer.title.clone()),
+            has_proxy: workload.has_proxy(),
             required_label: None,
             digest: None,
             command: None,

@@ -78,8 +78,17 @@ impl From<Ingress> for Route {
     }
 }
 
-/// Returns the kind and the name of an object that leads to a port of the pods, through any of their Services.
-pub(crate) fn find(workload: &Workload, pod_port: i32) -> Option<String> {
+/// Object that puts a load balancer in front of a port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LoadBalancer {
+    /// Kind and name.
+    pub(crate) title: String,
+    /// Whether it has its own connections to the pods. Otherwise, it only forwards packets.
+    pub(crate) speaks_http: bool,
+}
+
+/// Returns an object that leads to a port of the pods, through any of their Services. It prefers one that speaks HTTP.
+pub(crate) fn find(workload: &Workload, pod_port: i32) -> Option<LoadBalancer> {
     let leads_to = |backend: &Backend, port: &Port<'_>| {
         let has_port = backend.port.as_ref().is_none_or(|wanted| match wanted {
             IntOrString::Int(number) => *number == port.spec.port,
@@ -89,14 +98,23 @@ pub(crate) fn find(workload: &Workload, pod_port: i32) -> Option<String> {
             && backend.name == port.service.name_any()
             && backend.namespace.as_ref().is_none_or(|it| *it == workload.namespace)
     };
-    ports::find_all(workload).iter().filter(|port| port.target == pod_port).find_map(|port| {
-        let route =
-            workload.routes.found.iter().find(|route| route.backends.iter().any(|backend| leads_to(backend, port)));
+    let of_port = |port: &Port<'_>| {
+        let mut routes = workload.routes.found.iter();
+        if let Some(route) = routes.find(|route| route.backends.iter().any(|backend| leads_to(backend, port))) {
+            return Some(LoadBalancer { title: route.title.clone(), speaks_http: true });
+        }
         let is_balanced = port.service.spec.as_ref().is_some_and(|spec| spec.type_.as_deref() == Some("LoadBalancer"));
-        route
-            .map(|route| route.title.clone())
-            .or_else(|| is_balanced.then(|| format!("Service {}", port.service.name_any())))
-    })
+        // The clouds have annotations such as aws-load-balancer-backend-protocol. That for a health check doesn't count.
+        let speaks_http = port.service.annotations().iter().any(|(name, value)| {
+            name.ends_with("protocol") && !name.contains("health") && value.to_ascii_lowercase().starts_with("http")
+        });
+        is_balanced.then(|| LoadBalancer { title: format!("Service {}", port.service.name_any()), speaks_http })
+    };
+    ports::find_all(workload)
+        .iter()
+        .filter(|port| port.target == pod_port)
+        .filter_map(of_port)
+        .min_by_key(|it| !it.speaks_http)
 }
 
 #[cfg(test)]
@@ -129,10 +147,14 @@ mod tests {
             ),
         ] {
             workload.routes.found = vec![route];
-            assert_eq!(find(&workload, 8_080).as_deref(), expected, "{:?}", workload.routes);
+            assert_eq!(find(&workload, 8_080).map(|it| it.title).as_deref(), expected, "{:?}", workload.routes);
         }
         workload.routes.found.clear();
         workload.services[0].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
-        assert_eq!(find(&workload, 8_080).as_deref(), Some("Service shop"));
+        for (annotation, speaks_http) in [("backend-protocol", true), ("healthcheck-protocol", false), ("name", false)]
+        {
+            workload.services[0].metadata.annotations = Some([(annotation.into(), "HTTP".into())].into());
+            assert_eq!(find(&workload, 8_080), Some(LoadBalancer { title: "Service shop".into(), speaks_http }));
+        }
     }
 }

@@ -7,7 +7,7 @@ use kube::ResourceExt;
 
 use crate::{Workload, ports::Port};
 
-/// Service that a gate creates for itself, so that its load reaches only the pods of the workload.
+/// Service that a test creates for itself, so that its load reaches all pods of the workload, and no others.
 #[derive(Debug)]
 pub(crate) struct OwnService {
     pub(crate) name: String,
@@ -29,6 +29,12 @@ pub(crate) fn find<'a>(workload: &'a Workload, port: &Port<'_>) -> Option<&'a Po
         containers.flat_map(|it| it.ports.iter().flatten()).any(|it| it.name.as_ref() == Some(name))
     };
     workload.neighbors.iter().find(|pod| has_labels(pod, selector) && has_port(pod))
+}
+
+/// Returns whether the Service of a port sends all requests of a client to one pod, or only to those on its node.
+pub(crate) fn is_sticky(port: &Port<'_>) -> bool {
+    let Some(spec) = port.service.spec.as_ref().filter(|_| !port.is_headless()) else { return false };
+    spec.session_affinity.as_deref() == Some("ClientIP") || spec.internal_traffic_policy.as_deref() == Some("Local")
 }
 
 fn has_labels(pod: &Pod, labels: &BTreeMap<String, String>) -> bool {

@@ -13,7 +13,10 @@ use crate::{Refusal, TestOptions, Workload};
 use soak_api::{
     advice::TestOption,
     names::label,
-    spec::{load::default_resources, selector},
+    spec::{
+        load::{MAX_HINT, default_resources},
+        selector,
+    },
     text,
 };
 use soak_expr::parse_quantity;
@@ -50,6 +53,10 @@ pub(crate) fn worker_template(workload: &Workload, options: &TestOptions) -> Opt
     if let Some(tolerations) = workload.pod().and_then(|pod| pod.tolerations.as_ref()).filter(|it| !it.is_empty()) {
         template["spec"]["tolerations"] = json!(tolerations);
     }
+    // A worker with this field leaves its user to the cluster.
+    if workload.assigns_users {
+        template["spec"]["securityContext"]["runAsNonRoot"] = true.into();
+    }
     Some(template).filter(|template| !template.is_null())
 }
 
@@ -82,17 +89,37 @@ pub(crate) fn check_worker_labels(workload: &Workload, options: &TestOptions) ->
     Ok(())
 }
 
-/// Returns advice for a load that can't connect, if a `NetworkPolicy` limits who reaches the pods.
-pub(crate) fn connection_hint(workload: &Workload, pod_port: i32) -> Option<String> {
+/// Returns advice for a load that can't connect, if a `NetworkPolicy` limits who reaches the pods, or what the workers reach.
+pub(crate) fn connection_hint(workload: &Workload, options: &TestOptions, pod_port: i32) -> Option<String> {
+    let mut labels: BTreeMap<String, String> =
+        options.worker_labels.iter().map(|it| (it.name.clone(), it.value.clone())).collect();
+    labels.insert(label::WORKER.into(), "1".into());
+    let selects_workers = |selector: &LabelSelector| selector::parse(selector).is_ok_and(|it| it.matches(&labels));
+    let workers = format!("{{matchExpressions: [{{key: {}, operator: Exists}}]}}", label::WORKER);
+    // In a mesh, the packets can arrive at a port of the proxy.
+    let ports = if workload.proxy.is_some() { String::new() } else { format!(", ports: [{{port: {pod_port}}}]") };
+    let mut hints = Vec::new();
+    if let Some(name) = find_policy(workload, "Ingress", |selector| workload.is_selected_by(selector)) {
+        hints.push(format!(
+            "the NetworkPolicy {name} selects the pods; to admit the load, add this to its ingress: {{from: [{{podSelector: {workers}}}]{ports}}}"
+        ));
+    }
+    if let Some(name) = find_policy(workload, "Egress", selects_workers) {
+        let pods = json!(workload.pods.selector);
+        hints.push(format!(
+            "the NetworkPolicy {name} keeps the load in its pods, so create one with this spec: {{podSelector: {workers}, policyTypes: [Egress], \
+             egress: [{{to: [{{podSelector: {pods}}}]{ports}}}, {{ports: [{{port: 53}}, {{port: 53, protocol: UDP}}]}}]}}"
+        ));
+    }
+    Some(hints.join("; ")).filter(|hint| !hint.is_empty() && hint.len() <= MAX_HINT)
+}
+
+/// Returns the name of a policy that limits one direction of the traffic of some pods.
+fn find_policy(workload: &Workload, direction: &str, selects: impl Fn(&LabelSelector) -> bool) -> Option<String> {
     let isolates = |policy: &&NetworkPolicy| {
         let Some(spec) = &policy.spec else { return false };
-        spec.policy_types.as_ref().is_none_or(|types| types.iter().any(|it| it == "Ingress"))
-            && spec.pod_selector.as_ref().is_none_or(|selector| workload.is_selected_by(selector))
+        spec.policy_types.as_ref().map_or(direction == "Ingress", |types| types.iter().any(|it| it == direction))
+            && spec.pod_selector.as_ref().is_none_or(&selects)
     };
-    let name = workload.network_policies.iter().find(isolates)?.name_any();
-    Some(format!(
-        "the NetworkPolicy {} selects the pods; to admit the load, add this to its ingress: {{from: [{{podSelector: {{matchExpressions: [{{key: {}, operator: Exists}}]}}}}], ports: [{{port: {pod_port}}}]}}",
-        text::cut(&name, 100),
-        label::WORKER
-    ))
+    Some(text::cut(&workload.network_policies.iter().find(isolates)?.name_any(), 63))
 }

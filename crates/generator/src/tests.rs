@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "examples and snapshots are files")]
 
+mod clusters;
 mod evidence;
 mod fleet;
 mod harm;
@@ -260,8 +261,8 @@ fn clients_that_proxy_can_swallow_are_not_tested() {
     let not_tested =
         |workload, faults| generate(workload, &with_faults(faults, None)).0["spec"]["criteria"]["notTested"].clone();
     let expected = "whether the clients of abort, connect-and-close reach the application (because the proxy istio-proxy accepts them)";
-    assert_eq!(not_tested(&meshed, "all"), json!([expected]));
-    assert!(not_tested(&meshed, "stall,burst").is_null() && not_tested(&shop(), "all").is_null());
+    assert_eq!(not_tested(&meshed, "clients"), json!([expected]));
+    assert!(not_tested(&meshed, "burst").is_null() && not_tested(&shop(), "all").is_null());
 }
 
 #[test]

@@ -50,12 +50,11 @@ pub(crate) struct Traffic {
     pub(crate) request: Request,
     /// Operations of the description that the load leaves out.
     pub(crate) omissions: Omissions,
-    /// Service that the soak creates in place of one that it shares with other pods.
+    /// Service that the soak creates in place of one that it shares with other pods, or that keeps a client on one pod.
     pub(crate) own_service: Option<OwnService>,
     /// Name of a pod of another workload that gets a part of the requests.
     pub(crate) neighbor: Option<String>,
-    /// Kind and name of an object that puts a load balancer in front of the port.
-    pub(crate) load_balancer: Option<String>,
+    pub(crate) load_balancer: Option<load_balancers::LoadBalancer>,
     /// Number of the port in the pods.
     pub(crate) pod_port: i32,
     pub(crate) has_tls: bool,
@@ -88,10 +87,15 @@ impl Traffic {
     pub(crate) fn new(workload: &Workload, port: &Port<'_>, options: &TestOptions, run: &str) -> Result<Self, Refusal> {
         let (protocol, probe, description) = (port.protocol(), port.probe(), workload.description.as_ref());
         let neighbor = if port.is_indirect { None } else { neighbors::find(workload, port).map(ResourceExt::name_any) };
-        let own_service = (neighbor.is_some() && options.new_image.is_some())
-            .then(|| OwnService::new(workload, port, format!("soak-{run}")))
-            .transpose()
-            .map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
+        let is_sticky = !port.is_indirect && workload.replicas() > 1 && neighbors::is_sticky(port);
+        let own_service = OwnService::new(workload, port, format!("soak-{run}"));
+        let own_service = if neighbor.is_some() && options.new_image.is_some() {
+            Some(own_service.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?)
+        } else if is_sticky {
+            own_service.ok()
+        } else {
+            None
+        };
         let address = own_service.as_ref().map_or_else(|| port.address(), |it| format!("{}:{}", it.name, it.port));
         let (http, grpc) = (probe.and_then(|it| it.http_get.as_ref()), probe.and_then(|it| it.grpc.as_ref()));
         let (mut requests, omissions) = read_requests(options, description)?;

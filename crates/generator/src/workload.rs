@@ -180,8 +180,10 @@ pub struct Workload {
     pub dependency: Option<Box<Self>>,
     /// Number of these pods that the operator lets one fault affect.
     pub max_targets: u64,
-    /// Name of the container that a service mesh adds to the pods.
+    /// Name of the proxy of a service mesh, through which the pods send their traffic.
     pub proxy: Option<String>,
+    /// Whether the cluster chooses the user of each pod, and refuses others, as OpenShift does.
+    pub assigns_users: bool,
     /// OpenAPI spec of the pods.
     pub description: Option<Document>,
     pub script: Option<Script>,
@@ -213,6 +215,7 @@ impl Workload {
             dependency: None,
             max_targets: u64::MAX,
             proxy: None,
+            assigns_users: false,
             description: None,
             script: None,
         }
@@ -253,6 +256,32 @@ impl Workload {
 
     pub fn owner(&self) -> Owner {
         Owner { kind: self.kind.to_string(), name: self.name.clone() }
+    }
+
+    /// Returns whether the pods run in gVisor, which has its own processes and its own network.
+    pub(crate) fn is_sandboxed(&self) -> bool {
+        let class = self.pod().and_then(|pod| pod.runtime_class_name.as_deref());
+        class.is_some_and(|name| ["gvisor", "runsc"].iter().any(|it| name.contains(it)))
+    }
+
+    /// Rules out all that a sandbox hides.
+    pub fn exclude_sandbox(&mut self) {
+        if self.is_sandboxed() {
+            let reason = "the pods run in gVisor, which hides their processes and their network".to_owned();
+            self.network_mode = NetworkMode::Impossible(reason.clone());
+            (self.inspection_obstacle, self.helper_obstacle) = (Some(reason.clone()), Some(reason));
+        }
+    }
+
+    /// Returns whether a proxy in the pods or on their node acknowledges the packets for a dependency.
+    pub(crate) fn has_proxy(&self) -> bool {
+        const OF_DATABASES: [&str; 3] = ["cloud-sql-proxy", "gce-proxy", "alloydb-auth-proxy"];
+        let containers = self
+            .running_pod()
+            .into_iter()
+            .flat_map(|pod| pod.containers.iter().chain(pod.init_containers.iter().flatten()));
+        let mut images = containers.filter_map(|it| container::repository(it.image.as_deref()?).rsplit('/').next());
+        self.proxy.is_some() || images.any(|name| OF_DATABASES.contains(&name))
     }
 
     pub fn uses_host_network(&self) -> bool {

@@ -31,9 +31,9 @@ pub struct Config {
     /// Whether the operator can replace this worker with one that has another user.
     #[serde(default)]
     pub can_change_user: bool,
-    /// Whether the pod has a second container, through which the requests may go.
+    /// Whether the first connections can fail, because a proxy in the pod still starts, or a network policy doesn't admit the pod yet.
     #[serde(default)]
-    pub waits_for_proxy: bool,
+    pub waits_for_connection: bool,
     /// Directory into which the worker of a script can write.
     pub directory: Option<PathBuf>,
     /// Request names that must not count as `other`, because checks read them.
@@ -55,7 +55,7 @@ impl Config {
             is_judged: false,
             compares_responses: false,
             can_change_user: false,
-            waits_for_proxy: false,
+            waits_for_connection: false,
             directory: None,
             names: Vec::new(),
             deadline_file: None,

@@ -50,9 +50,10 @@ impl Survey<'_> {
     pub(crate) async fn can_read_usage(&self) -> bool {
         match self.reader {
             Reader::User => true,
-            Reader::ForTestAccount => false,
-            Reader::ServiceAccount => {
-                self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await
+            // These accounts have no permission for the kubelet, which is the other source.
+            Reader::ForTestAccount | Reader::ServiceAccount => {
+                self.client.list_api_group_resources("metrics.k8s.io/v1beta1").await.is_ok()
+                    && self.may(Permission::new("list", "metrics.k8s.io", "pods", Some(self.namespace))).await
             }
         }
     }
@@ -81,7 +82,7 @@ impl Survey<'_> {
         let kind = if security.is_some() { "ephemeral containers with NET_ADMIN" } else { "ephemeral containers" };
         let security = security.unwrap_or_else(|| json!(own.security_context));
         let container = json!({
-            "name": "soak-dry-run", "image": own.image, "targetContainerName": own.name, "securityContext": security,
+            "name": "soak-dry-run", "image": self.image.or(own.image.as_deref()), "targetContainerName": own.name, "securityContext": security,
         });
         let patch = Patch::Strategic(json!({"spec": {"ephemeralContainers": [container]}}));
         match self

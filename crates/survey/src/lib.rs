@@ -13,7 +13,7 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::{DaemonSet, Deployment, StatefulSet},
-        core::v1::Pod,
+        core::v1::{Pod, PodTemplateSpec},
     },
     apimachinery::pkg::apis::meta::v1::LabelSelector,
 };
@@ -90,6 +90,8 @@ pub struct Survey<'a> {
     pub namespace: &'a str,
     pub reader: Reader,
     pub limits: Limits,
+    /// Image of the containers that a test adds to the pods, if it is known.
+    pub image: Option<&'a str>,
 }
 
 impl Survey<'_> {
@@ -110,17 +112,21 @@ impl Survey<'_> {
         workload.neighbors = self.find_neighbors(&workload).await?;
         let pod = self.find_pod(&workload).await?;
         workload.inspection_obstacle = self.find_obstacle(&workload, pod.as_ref()).await;
-        workload.can_read_usage = workload.inspection_obstacle.is_none() || self.can_read_usage().await;
+
         workload.network_mode = self.find_network_mode(&workload, pod.as_ref()).await;
         workload.helper_obstacle = self.find_helper_obstacle().await;
+        workload.exclude_sandbox();
+        workload.can_read_usage = workload.inspection_obstacle.is_none() || self.can_read_usage().await;
         if let Some(dependency) = &options.replace_dependency {
             let dependency = self.read_workload(dependency).await?;
             workload.dependency =
                 Some(Workload { max_targets: self.limits.count_targets(&dependency), ..dependency }.into());
         }
-        workload.running_spec = pod.and_then(|pod| pod.spec);
         // A webhook adds the proxy, so the template seldom has it.
-        workload.proxy = workload.running_pod().and_then(mesh::proxy).map(str::to_owned);
+        let PodTemplateSpec { metadata, spec } = workload.pods.template.clone();
+        let pod = pod.unwrap_or_else(|| Pod { metadata: metadata.unwrap_or_default(), spec, status: None });
+        workload.proxy = mesh::proxy(&pod).map(str::to_owned);
+        workload.running_spec = pod.spec;
         workload.max_targets = self.limits.count_targets(&workload);
         Ok(workload)
     }

@@ -48,15 +48,18 @@ pub(super) struct ReadAnnotations {
     test_plan: Option<String>,
     #[serde(rename = "soak.dev/test-file")]
     test_file: Option<String>,
+    #[serde(rename = "soak.dev/trigger")]
+    trigger: Option<String>,
 }
 
 impl ReadAnnotations {
-    /// Returns those with which `kubectl soak test` describes its run, unless they are too long.
-    fn into_test_annotations(self) -> Option<BTreeMap<String, String>> {
+    /// Returns those with which `kubectl soak test` describes its run, and the trigger of a night, unless they are too long.
+    fn into_map(self) -> Option<BTreeMap<String, String>> {
         let all = [
             (label::TEST_COMMAND, self.test_command),
             (label::TEST_PLAN, self.test_plan),
             (label::TEST_FILE, self.test_file),
+            (label::TRIGGER, self.trigger),
         ];
         let present = all.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
         let kept: BTreeMap<_, _> = present.filter(|(_, text)| text.len() <= MAX_ANNOTATION).collect();
@@ -88,7 +91,7 @@ impl From<ReadMetadata> for ObjectMeta {
             creation_timestamp: read.creation_timestamp,
             deletion_timestamp: read.deletion_timestamp,
             finalizers: read.finalizers.map(shorten_finalizers),
-            annotations: read.annotations.into_test_annotations(),
+            annotations: read.annotations.into_map(),
             ..Self::default()
         }
     }
@@ -109,8 +112,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn annotations_of_test_command_reach_planner() {
-        let kept = [label::TEST_COMMAND, label::TEST_FILE, label::TEST_PLAN];
+    fn annotations_of_plugin_reach_controllers() {
+        let kept = [label::TEST_COMMAND, label::TEST_FILE, label::TEST_PLAN, label::TRIGGER];
         let annotations: BTreeMap<_, _> = kept.into_iter().chain(["other"]).map(|name| (name, "x")).collect();
         let read = metadata(serde_json::json!({"annotations": annotations})).unwrap();
         assert_eq!(read.annotations.unwrap().keys().collect::<Vec<_>>(), kept);

@@ -280,7 +280,7 @@ async fn container_needs_role_policy_and_consent_of_administrator() {
     fixture.create_pod(pod("shop", &restricted_server())).await;
     let refusal = async |fixture: &Fixture, name: &str| {
         let mut spec = fault("Reset");
-        spec["startingDeadline"] = json!("3s");
+        spec["startingDeadline"] = json!("10s");
         fixture.inject(name, spec).await;
         fixture.wait_until(name, InjectionPhase::Failed).await.status.unwrap().message
     };

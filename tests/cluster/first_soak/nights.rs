@@ -73,7 +73,7 @@ async fn night_tests_each_workload_once_despite_crash() {
     assert_eq!(runs(&namespace).await.len(), 2);
     let (table, _) = soak(&namespace, &["history", "nightly"]);
     assert_results(&table);
-    assert!(table.contains("pathz: unknown field") && table.contains("no money"), "{table}");
+    assert!(table.contains("pathz: unknown field") && table.contains("logged a crash"), "{table}");
     let site = directory(&namespace).join("site");
     soak(&namespace, &["history", "nightly", "--output", site.to_str().unwrap()]);
     let page = fs::read_to_string(site.join("index.html")).unwrap().replace("&#x2f;", "/");

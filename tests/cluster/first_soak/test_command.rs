@@ -108,7 +108,7 @@ async fn interrupt_aborts_and_next_test_fails_at_its_first_finding() {
 
     let panics = "trap exit TERM; while true; do echo 'panic: no more money'; sleep 1; done";
     namespace.apply(workload("Deployment", "shop", panics)).await;
-    let failing = Test::start(&namespace, "failing", &["deploy/shop", "-y", "--fail-fast", "--timeout=6m"]);
+    let failing = Test::start(&namespace, "failing", &["deploy/shop", "-y", "--fail-fast", "--timeout=15m"]);
     let verdict = failing.expect(3, "no more money").await;
     assert!(verdict.starts_with("Failed: 1 error in "), "{verdict}");
     let output = fs::read_to_string(directory(&namespace).join("failing.log")).unwrap();

@@ -67,6 +67,11 @@ pub struct TestPlan {
     /// Whether the load only sends the request of a probe, because the user has named none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_default_path: bool,
+    /// Kind and name of an object that puts a load balancer in front of the pods.
+    pub load_balancer: Option<String>,
+    /// Whether the pods call their dependencies through a proxy, such as that of a service mesh.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_proxy: bool,
     /// Reason why no drain can evict a pod of the workload.
     pub blocked_drain: Option<String>,
     /// Parts of the test that are left out.

@@ -119,6 +119,10 @@ fn reason_and_message(plan: Option<&Plan>, status: &RunState, context: &Context<
                 ),
                 None => (Reason::WaitingForMutex, describe_mutex_wait(status)),
             },
+            // A test acquires its mutex before it is planned and validated.
+            _ if status.mutex.as_ref().is_some_and(|mutex| mutex.holder.is_some()) => {
+                (Reason::WaitingForMutex, describe_mutex_wait(status))
+            }
             _ => (Reason::Validating, "Validating the spec with a server-side dry run".into()),
         },
         _ => {

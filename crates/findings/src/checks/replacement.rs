@@ -34,7 +34,12 @@ pub(super) fn explain(run: &Run<'_>, finding: &mut Finding, failed: &FailedReque
         Some(cause::CONNECTION_REFUSED | cause::CONNECTION_CLOSED) => Some((Vec::new(), WITH_HOOK.into())),
         _ => explain_status(suspects, dependencies),
     };
-    let Some((details, fix)) = found else { return };
+    let Some((details, mut fix)) = found else { return };
+    let concerns_hook =
+        suspects.contains(&Suspect::NoPreStop) && error.and_then(cause::to_status).is_none() || fix == WITH_HOOK;
+    if concerns_hook && run.plan.is_some_and(|plan| plan.load_balancer.is_some()) {
+        fix += "; a load balancer of a cloud needs 30 seconds or more, and a longer grace period";
+    }
     // Only full pools exceed the limit of a database.
     if error.is_some_and(|error| cause::to_status(error).is_some()) && find_pool(dependencies).is_some() {
         finding.repeat = parts::repeat(run, PartKind::SecondBurst);

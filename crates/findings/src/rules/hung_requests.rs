@@ -20,6 +20,6 @@ pub(super) fn check(run: &Run<'_>, result: &FaultResult) -> Option<Claim> {
             "requests hung for more than a minute on {connections} to {}, while others succeeded; after a failover, only TCP's own timeout of about 15 minutes would free their workers",
             words::peers(&result.fault)
         ),
-        fix: recovery_advice::add_timeout(&words::peers(&result.fault), run.incidents.runtime),
+        fix: recovery_advice::add_timeout(&words::peers(&result.fault), run.caller()),
     })
 }

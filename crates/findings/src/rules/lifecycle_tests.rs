@@ -58,11 +58,11 @@ fn fix_for_kill_after_grace_period_depends_on_first_process() {
 #[test]
 fn fix_for_short_keep_alive_names_setting_of_server() {
     let idle = |seconds: Option<f64>, server: &str| json!({"runtime": "Node", "keepAlive": {"closedAfterSeconds": seconds, "server": server, "loadBalancer": "Ingress shop"}});
-    for (server, end) in
-        [("node", "keepAliveTimeout = 75_000"), ("nginx/1.27", "keepalive_timeout 75s"), ("", "load balancer")]
+    for (server, setting) in
+        [("node", "keepAliveTimeout = 620_000;"), ("nginx/1.27", "keepalive_timeout 620s;"), ("", "for 620 s;")]
     {
         let fix = only(idle(Some(5.0), server), &[]).fix;
-        assert!(fix.ends_with(end), "{fix}");
+        assert!(fix.contains(setting), "{fix}");
     }
     assert_eq!(judge(idle(None, "node"), &[]), []);
 }

@@ -38,9 +38,13 @@ pub(super) fn explain(run: &Run<'_>, lifecycle: &Lifecycle, incident: &Incident)
 
 fn describe(lifecycle: &Lifecycle) -> Option<Explanation> {
     let OversizedHeap { heap_limit, memory_limit } = lifecycle.oversized_heap?;
-    let setting = match lifecycle.runtime {
-        Runtime::Jvm => format!("-XX:MaxRAMPercentage={} in place of -Xmx", 100.0 * SHARE),
-        _ => format!("--max-old-space-size={}", (SHARE * memory_limit / MEBIBYTE).floor()),
+    let mebibytes = (SHARE * memory_limit / MEBIBYTE).floor();
+    // A percentage would be one of the node's memory if the JVM doesn't see its cgroup.
+    let (setting, other_cause) = match lifecycle.runtime {
+        Runtime::Jvm => {
+            (format!("-Xmx{mebibytes}m"), "; if you have set no -Xmx, the JVM doesn't see its limit, so update it")
+        }
+        _ => (format!("--max-old-space-size={mebibytes}"), ""),
     };
     let [heap, memory] = [heap_limit, memory_limit].map(format::bytes);
     Some(Explanation {
@@ -48,6 +52,8 @@ fn describe(lifecycle: &Lifecycle) -> Option<Explanation> {
             "{} lets its heap grow to {heap}, but the container has only {memory}",
             lifecycle.runtime.title()
         ),
-        fix: format!("set the heap limit below the memory limit, as with {setting}, or raise the memory limit"),
+        fix: format!(
+            "set the heap limit below the memory limit, as with {setting}, or raise the memory limit{other_cause}"
+        ),
     })
 }

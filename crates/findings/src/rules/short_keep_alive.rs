@@ -10,16 +10,16 @@ use soak_api::{
 /// Starts of the names of servers, with their settings.
 const SETTINGS: [(&str, &str); 11] = [
     ("apache-coyote", "keepAliveTimeout of Tomcat's connector"),
-    ("apache", "KeepAliveTimeout 75"),
-    ("gunicorn", "--keep-alive 75"),
-    ("httpd", "KeepAliveTimeout 75"),
-    ("hypercorn", "--keep-alive 75"),
+    ("apache", "KeepAliveTimeout 620"),
+    ("gunicorn", "--keep-alive 620"),
+    ("httpd", "KeepAliveTimeout 620"),
+    ("hypercorn", "--keep-alive 620"),
     ("jetty", "idleTimeout of Jetty's connector"),
     ("kestrel", "KeepAliveTimeout in the limits of Kestrel"),
-    ("nginx", "keepalive_timeout 75s"),
-    ("puma", "persistent_timeout 75"),
-    ("ruby", "persistent_timeout 75 for Puma"),
-    ("uvicorn", "--timeout-keep-alive 75"),
+    ("nginx", "keepalive_timeout 620s"),
+    ("puma", "persistent_timeout 620"),
+    ("ruby", "persistent_timeout 620 for Puma"),
+    ("uvicorn", "--timeout-keep-alive 620"),
 ];
 
 pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
@@ -33,17 +33,19 @@ pub(super) fn check(_: &Run<'_>, lifecycle: &Lifecycle) -> Option<Claim> {
     Some(Claim {
         subject: "http".into(),
         message: format!(
-            "the server closes idle connections after {time}; if the load balancer of {load_balancer} keeps them for longer, as most do for 60 s, occasional requests get status 502"
+            "the server closes idle connections after {time}; if the load balancer of {load_balancer} keeps them for longer, as most do for 60 to 600 s, occasional requests get status 502"
         ),
-        fix: format!("keep idle connections open for longer than the load balancer{example}"),
+        fix: format!(
+            "keep idle connections open for 620 s{example}; behind Envoy, lower its idle timeout of one hour instead"
+        ),
     })
 }
 
 const fn default_setting(runtime: Runtime) -> Option<&'static str> {
     match runtime {
-        Runtime::Node => Some("server.keepAliveTimeout = 75_000"),
+        Runtime::Node => Some("server.keepAliveTimeout = 620_000"),
         Runtime::Go => Some("IdleTimeout of http.Server, which defaults to ReadTimeout"),
-        Runtime::Jvm => Some("server.tomcat.keep-alive-timeout=75s in Spring Boot"),
+        Runtime::Jvm => Some("server.tomcat.keep-alive-timeout=620s in Spring Boot"),
         Runtime::Bun => Some("idleTimeout of Bun.serve"),
         Runtime::DotNet | Runtime::Deno | Runtime::Other => None,
     }

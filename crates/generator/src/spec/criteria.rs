@@ -49,6 +49,9 @@ fn check(name: &str, metric: &str, statistic: Statistic, max: Option<String>) ->
     }
 }
 
+/// CPU time by which equal versions can differ on a shared node, in microseconds per second. At a low rate, it outweighs that of the requests.
+const CPU_NOISE: u32 = 5_000;
+
 impl Builder<'_> {
     pub(super) fn criteria(&mut self) -> Criteria {
         let design = self.design;
@@ -166,18 +169,22 @@ impl Builder<'_> {
             "criteria/checks/cpu",
             "The new version must not exceed both periods of the old one by more than 20 %, and by more than twice their difference.",
         );
-        let compare = |name, figure: &str, min_difference: Option<&str>| Check {
+        let compare = |name, figure: &str, min_difference: Value| Check {
             during: Some(during(release_phases::NEW)),
             compared_with: Some(ComparedWith {
                 phases: release_phases::OLD.map(str::to_owned).into(),
-                min_difference: min_difference.map(Value::from),
+                min_difference: Some(min_difference),
             }),
             ..check(name, &format!("monitors.{monitor}.{figure}"), Statistic::Mean, None)
         };
         let is_per_request = design.inspects() && design.has_load();
-        let cpu =
-            if is_per_request { compare("cpu", "cpuPerRequest", None) } else { compare("cpu", "cpu", Some("20m")) };
-        vec![cpu, compare("memory", "memory", Some(&release.memory))]
+        let noise = f64::from(CPU_NOISE / design.rate.max(1)) / 1e6;
+        let cpu = if is_per_request {
+            compare("cpu", "cpuPerRequest", noise.into())
+        } else {
+            compare("cpu", "cpu", "20m".into())
+        };
+        vec![cpu, compare("memory", "memory", release.memory.as_str().into())]
     }
 
     /// Returns the leak check without an inspector. A pod may grow by a twentieth of its limit, because less is often a warm-up.

@@ -165,7 +165,9 @@ impl Builder<'_> {
     /// Returns the fields of a `network` fault for all connections that the pods open.
     pub(super) fn network(&self, connections: ConnectionFault) -> Value {
         let mode = self.design.workload.network_mode.to_string();
-        json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode, "countTraffic": true})
+        // In a mesh, each call has two connections.
+        let counts = self.design.workload.proxy.is_none();
+        json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode, "countTraffic": counts})
     }
 
     fn fault_step(&self, fault: &Experiment) -> Step {

@@ -45,7 +45,7 @@ impl Builder<'_> {
             template: policies::worker_template(workload, options),
             connection_hint: traffic
                 .filter(|it| !it.is_indirect)
-                .and_then(|traffic| policies::connection_hint(workload, traffic.pod_port)),
+                .and_then(|traffic| policies::connection_hint(workload, options, traffic.pod_port)),
             ..spec
         };
         Some(Load { name: LOAD.into(), spec })

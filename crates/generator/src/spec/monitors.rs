@@ -167,7 +167,7 @@ impl Builder<'_> {
         Some(KeepAlivePort {
             port: traffic.pod_port.try_into().ok()?,
             url: escape(&format!("{}{path}", traffic.base_url)),
-            load_balancer: escape(traffic.load_balancer.as_ref()?),
+            load_balancer: escape(&self.design.pooling_balancer()?.title),
         })
     }
 

@@ -39,7 +39,7 @@ impl Builder<'_> {
         if let Some(service) = design.traffic.as_ref().ok().and_then(|traffic| traffic.own_service.as_ref()) {
             self.comment(
                 "setup/service",
-                "The usual Service also sends requests to other pods, whose responses would hide a change.",
+                "The usual Service would send the load to other pods too, or to only some of these.",
             );
             all.extend([create_service(service), sleep("service-routes", ENDPOINT_SECONDS)]);
         }

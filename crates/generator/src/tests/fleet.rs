@@ -34,7 +34,7 @@ fn command_overrides_annotation_which_overrides_template() {
 fn invalid_annotation_names_its_field() {
     let aliases: Vec<String> = (1..30).map(|it| format!("a{it}: &a{it} [*a{0}, *a{0}]", it - 1)).collect();
     for (annotation, expected) in [
-        ("pathz: [/a]", "is invalid: pathz: unknown field; must be one of"),
+        ("pathz: [/a]", "is invalid: pathz: unknown field; see kubectl explain"),
         ("paths: /a", "is invalid: paths: invalid type"),
         ("rate: many", "is invalid: rate: invalid type"),
         ("faults: [fire]", "(with the annotation soak.dev/test)"),

@@ -41,7 +41,7 @@ fn only_policy_that_isolates_pods_is_named() {
     };
     let named = hint(json!({"podSelector": {}, "policyTypes": ["Ingress"]})).unwrap();
     assert!(named.contains("NetworkPolicy closed") && named.contains("port: 9000"), "{named}");
-    assert_eq!(hint(json!({"podSelector": {}, "policyTypes": ["Egress"]})), None);
+    assert_eq!(hint(json!({"podSelector": {"matchLabels": {"app": "shop"}}, "policyTypes": ["Egress"]})), None);
     assert_eq!(hint(json!({"podSelector": {"matchLabels": {"app": "other"}}})), None);
 }
 

@@ -90,6 +90,12 @@ fn test_keeps_weaknesses_for_its_findings() {
     );
 }
 
+fn add_http_load_balancer(workload: &mut Workload) {
+    let service = &mut workload.services[2];
+    service.spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
+    service.metadata.annotations = Some([("backend-protocol".into(), "http".into())].into());
+}
+
 #[test]
 fn only_lifecycle_adds_its_measurements_and_fills_pools_before_restart() {
     let has_parts = |workload: &Workload, faults| {
@@ -104,7 +110,7 @@ fn only_lifecycle_adds_its_measurements_and_fills_pools_before_restart() {
     };
     let mut workload = shop();
     assert_eq!(has_parts(&workload, "all"), (true, false, true));
-    workload.services[2].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
+    add_http_load_balancer(&mut workload);
     assert_eq!(has_parts(&workload, "all,-burst"), (true, true, false));
     for faults in ["all,-lifecycle", "burst,restart"] {
         assert_eq!(has_parts(&workload, faults), (false, false, false));
@@ -118,6 +124,7 @@ fn forbidden_routes_are_gap_unless_load_balancer_is_known() {
     let gap = plan(&workload, "all", None).plan.left_out.remove(0);
     assert!(gap.part == "the keep-alive timeout" && gap.fix.contains("list httproutes."), "{gap:?}");
     assert_eq!(plan(&workload, "all,-lifecycle", None).plan.left_out, []);
-    workload.services[2].spec.as_mut().unwrap().type_ = Some("LoadBalancer".into());
-    assert_eq!(plan(&workload, "all", None).plan.left_out, []);
+    add_http_load_balancer(&mut workload);
+    let gaps = plan(&workload, "all", None).plan.left_out;
+    assert!(gaps.iter().all(|it| it.part != gap.part), "{gaps:?}");
 }

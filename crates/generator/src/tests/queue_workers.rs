@@ -1,6 +1,7 @@
 //! Tests of workloads that take their work from a queue, and the faults that occur once at the end.
 
 use super::*;
+use soak_api::Duration;
 
 fn worker() -> Workload {
     let api = json!({"metadata": {"name": "api"}, "spec": {"selector": {"app": "api"}, "ports": [{"port": 80, "targetPort": "http"}]}});
@@ -34,6 +35,18 @@ fn recovery_shows_in_jobs_or_else_in_connections() {
     let (run, _) = generate_for(&test(), &worker(), &via(Some("${done}")));
     let job = &run["spec"]["loads"][0]["http"]["writes"]["requests"][0];
     assert_eq!((&job["url"], &job["until"]), (&json!("http://api:80/jobs"), &json!("$${done}")));
+}
+
+#[test]
+fn short_test_without_load_names_network_faults_as_gap_unless_they_were_asked_for() {
+    for (minutes, has_them) in [(2, false), (9, false), (20, true)] {
+        let options = TestOptions { duration: Some(Duration::from_secs(60 * minutes)), ..TestOptions::default() };
+        let (run, _) = generate_for(&test(), &worker(), &options);
+        assert_eq!(phases(&run).contains("network-faults"), has_them);
+        assert_eq!(run["spec"]["criteria"]["notTested"].to_string().contains("has no room for them"), !has_them);
+        let named = TestOptions { faults: vec!["network".into()], ..options };
+        assert_eq!(crate::Design::new(&worker(), &named, &test()).is_ok(), has_them);
+    }
 }
 
 #[test]

@@ -108,7 +108,7 @@ async fn print_short_form(cluster: &Cluster, options: &InitOptions) -> Result<Ex
 
 /// Returns a service account with those rules of the account for tests that the user may grant. It needs the others in any case.
 pub(super) async fn temporary_account(cluster: &Cluster, name: &str) -> Result<Vec<Value>, CliError> {
-    let (mut requirements, namespace) = (permissions::for_temporary_account(), cluster.namespace());
+    let (mut requirements, namespace) = (permissions::for_test(), cluster.namespace());
     let kinds = Kinds::discover(&cluster.client(), requirements.known.iter()).await;
     let is_optional = |it: &Requirement| matches!(it.necessity, Necessity::Optional(_));
     let permissions = |it: &Requirement| kinds.permissions(it, namespace);

@@ -8,6 +8,8 @@ mod short_form;
 
 use std::path::PathBuf;
 
+use k8s_openapi::api::core::v1::Service;
+use kube::{Api, api::ListParams};
 use serde_json::json;
 
 use crate::{
@@ -18,10 +20,11 @@ use soak_api::{
     advice::Author,
     spec::{
         connection::KeyRef,
-        test::{TestOptions, WorkloadRef},
+        test::{TEST_ACCOUNT, TestOptions, WorkloadRef},
     },
 };
 use soak_generator::{Refusal, Script, Tool, Workload, annotation::Defaults, openapi::Document};
+use soak_net::cluster::client::{Account, ImpersonatingClients};
 use soak_survey::{Limits, Reader, Survey, SurveyError};
 
 pub use short_form::{ShortForm, Source};
@@ -75,7 +78,13 @@ impl Shape {
         operator_arguments: &[String],
         reader: Reader,
     ) -> Result<Workload, CliError> {
-        let survey = survey(cluster, operator_arguments, reader);
+        let mut survey = survey(cluster, operator_arguments, reader);
+        // A cluster can admit the containers of an administrator and refuse those of the run, as OpenShift does.
+        if reader == Reader::ForTestAccount
+            && let Some(client) = impersonate_test_account(cluster).await
+        {
+            (survey.client, survey.reader) = (client, Reader::ServiceAccount);
+        }
         let workload = Box::pin(survey.read(workload, &self.options)).await?;
         let description = openapi::read(&survey, &workload, self).await?;
         Ok(Workload { description, script: self.read_script()?, ..workload })
@@ -107,7 +116,15 @@ fn survey<'a>(cluster: &'a Cluster, operator_arguments: &[String], reader: Reade
         max_targets: number("--injection-max-targets", 16),
         max_percent: number("--injection-max-percent", 100),
     };
-    Survey { client: cluster.client(), namespace: cluster.namespace(), reader, limits }
+    Survey { client: cluster.client(), namespace: cluster.namespace(), reader, limits, image: None }
+}
+
+/// Returns a client that acts as the account for tests, if the user may do that.
+async fn impersonate_test_account(cluster: &Cluster) -> Option<kube::Client> {
+    let account = Account { namespace: cluster.namespace().into(), name: TEST_ACCOUNT.into() };
+    let client = ImpersonatingClients::new(cluster.client()).client(&account).ok()?;
+    let services = Api::<Service>::namespaced(client.clone(), cluster.namespace());
+    services.list_metadata(&ListParams::default().limit(1)).await.is_ok().then_some(client)
 }
 
 impl From<Refusal> for CliError {

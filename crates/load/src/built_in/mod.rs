@@ -64,8 +64,8 @@ const LATE: Duration = Duration::from_millis(100);
 const BUSY_SHARE: f64 = 0.8;
 /// Maximum number of requests that are queued before responses are read again.
 const MAX_BATCH: usize = 256;
-/// Maximum time to wait for the proxy in the worker's pod.
-const PROXY_TIMEOUT: Duration = Duration::from_secs(25);
+/// Maximum time to wait for the first connection.
+const CONNECTION_WAIT: Duration = Duration::from_secs(25);
 /// Maximum time to wait for the addresses of the servers. The first lookups of a new pod often fail, and a lost one is repeated after 5 s.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum time to wait for the reflection of gRPC before the first request.
@@ -108,8 +108,8 @@ pub(crate) async fn run(config: &Config, load: &BuiltIn, recorder: &Recorder, mu
         .map(|write| Api::new(write, load, &mut find_pool, recorder));
     let apis = apis.collect::<Result<_, _>>()?;
     let prepare = async {
-        if config.waits_for_proxy {
-            _ = timeout(PROXY_TIMEOUT, wait_for_connections(&pools)).await;
+        if config.waits_for_connection {
+            _ = timeout(CONNECTION_WAIT, wait_for_connections(&pools)).await;
         } else {
             _ = timeout(LOOKUP_TIMEOUT, wait_for_addresses(&pools)).await;
         }

@@ -100,14 +100,6 @@ pub fn for_test() -> Requirements {
     found
 }
 
-/// Returns the same for an account that a user creates for one test. If it can't get an inspector, it reads the usage of the pods.
-pub fn for_temporary_account() -> Requirements {
-    let (mut found, scope) = (for_test(), Scope::new());
-    let (necessity, usage) = (Necessity::Optional("the test finds no leaks"), requirement::POD_METRICS);
-    found.collector("spec.test", "", &scope).add_as(necessity, &["list"], &requirement::Objects::of(usage.0, usage.1));
-    found
-}
-
 /// Returns the permissions that an injection needs, except those of the user in its kubeconfig.
 pub fn for_injection(spec: &FailureInjectionSpec) -> Requirements {
     let (mut found, scope) = (Requirements::default(), Scope::new());

@@ -53,5 +53,7 @@ pub(super) fn add(collector: &mut Collector<'_>) {
     for kind in ["Ingress", "NetworkPolicy"] {
         collector.add(&["list"], &Objects::of("networking.k8s.io/v1", kind));
     }
+    collector.add(&["list"], &Objects::of("discovery.k8s.io/v1", "EndpointSlice"));
+    collector.add(&["list"], &Objects::pod_metrics());
     collector.add(&["get", "list"], &Objects::of(&own, "SoakRun"));
 }

@@ -8,6 +8,6 @@ const server = http.createServer((request, response) => {
   response.setHeader("content-type", "application/json");
   response.end(JSON.stringify({ id: item[1], name: `Item ${item[1]}` }));
 });
-if (process.env.VARIANT === "fixed") server.keepAliveTimeout = 75_000;
+if (process.env.VARIANT === "fixed") server.keepAliveTimeout = 620_000;
 server.listen(8080);
 process.on("SIGTERM", () => server.close(() => process.exit(0)));

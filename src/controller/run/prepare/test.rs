@@ -161,6 +161,14 @@ async fn plan(ctx: &RunContext, run: &SoakRun) -> Result<Planned, Obstacle> {
     };
     // Only a spec says what the pod of the load looks like.
     workload.admitted_worker = Box::pin(planner.try_worker(&merge(&run.spec, generate(&workload)?.spec))).await;
+    if workload.script.is_some() && matches!(workload.admitted_worker, Some(Err(_))) {
+        let other = Workload { assigns_users: true, admitted_worker: None, ..workload.clone() };
+        if let admitted_worker @ Some(Ok(_)) =
+            Box::pin(planner.try_worker(&merge(&run.spec, generate(&other)?.spec))).await
+        {
+            workload = Workload { admitted_worker, ..other };
+        }
+    }
     let Soak { spec, plan, .. } = generate(&workload)?;
     if test.agreed_plan.is_some() && test.agreed_plan != plan.digest {
         return Err(refused(format!(
@@ -247,7 +255,8 @@ impl Task<'_> {
             max_targets: limits.max_targets as u64,
             max_percent: limits.max_percent as u64,
         };
-        let survey = Survey { client, namespace: self.namespace, reader: Reader::ServiceAccount, limits };
+        let image = self.ctx.step_settings.helper_image.as_deref();
+        let survey = Survey { client, namespace: self.namespace, reader: Reader::ServiceAccount, limits, image };
         let mut workload =
             survey.read(&self.test.workload_ref, &self.test.options).await.map_err(|error| match error {
                 SurveyError::NotFound { .. } => not_yet(Reason::NotFound, error.to_string()),

@@ -83,7 +83,7 @@ pub(crate) async fn collect(
 /// Returns the name of the proxy that accepts the connections of a pod.
 async fn find_proxy(ctx: &FaultContext<'_>, pod: &ObjectRef) -> Result<Option<String>, ApiFailure> {
     let Some(pod) = ctx.resolve(pod).await?.get().await? else { return Ok(None) };
-    Ok(declared_containers::proxy(&ephemeral::parse(&pod)).map(str::to_owned))
+    Ok(soak_api::mesh::proxy(&ephemeral::parse(&pod)).map(str::to_owned))
 }
 
 #[cfg(test)]

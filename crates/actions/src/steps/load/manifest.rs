@@ -101,7 +101,8 @@ pub fn worker_manifest(
         is_judged: assignment.is_judged,
         compares_responses: assignment.compares_responses,
         can_change_user: !sets_user(&spec) && assignment.user.is_none(),
-        waits_for_proxy: spec.template.as_ref().is_some_and(|it| it["spec"]["containers"].get(1).is_some()),
+        waits_for_connection: spec.connection_hint.is_some()
+            || spec.template.as_ref().is_some_and(|it| it["spec"]["containers"].get(1).is_some()),
         directory: spec.script().map(|_| PROGRAM_DIRECTORY.into()),
         names: assignment.names.clone(),
         deadline_file: Some(format!("{FILES_PATH}/{DEADLINE_FILE}").into()),

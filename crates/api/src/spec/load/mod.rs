@@ -33,6 +33,8 @@ pub const MAX_WORKERS: u32 = 256;
 pub const MAX_RATE: u32 = 10_000_000;
 /// Maximum number of connections that a worker can open per second. A closed connection blocks its port for a minute.
 pub const MAX_CONNECTION_RATE: u32 = 400;
+/// Maximum length of the advice for a load that can't connect.
+pub const MAX_HINT: usize = 1_024;
 /// Maximum number of stages of a load.
 pub const MAX_STAGES: usize = 32;
 
@@ -95,8 +97,9 @@ pub struct LoadSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub template: Option<Value>,
-    /// Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy.
-    #[schemars(length(max = 512))]
+    /// Advice that the message adds if the first requests get no response, such as the name of a NetworkPolicy. With it, a built-in load
+    /// first waits for a connection, because policies admit a new pod late.
+    #[schemars(length(max = MAX_HINT))]
     pub connection_hint: Option<String>,
 }
 

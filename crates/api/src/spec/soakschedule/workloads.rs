@@ -56,11 +56,9 @@ impl SoakSchedule {
         let mut owner = self.controller_owner_ref(&()).unwrap_or_default();
         // It would require the permission to set finalizers on the schedule.
         owner.block_owner_deletion = None;
-        let baseline = self.annotations().get_key_value(label::BASELINE_SINCE);
         let metadata = ObjectMeta {
             name: Some(self.child_name(&test.workload_ref)),
             namespace: self.namespace(),
-            annotations: baseline.map(|(name, time)| [(name.clone(), time.clone())].into()),
             owner_references: Some(vec![owner]),
             ..ObjectMeta::default()
         };

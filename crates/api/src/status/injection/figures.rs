@@ -106,7 +106,7 @@ impl FaultFigures {
         const SHOWN: usize = 3;
         let shown = self.peers.chunks(SHOWN).next()?.join(", ");
         let more = if self.peers.len() > SHOWN { " and others" } else { "" };
-        let proxy = self.proxy.as_ref().map_or_default(|name| format!(" (connections of the proxy {name})"));
+        let proxy = self.proxy.as_ref().map_or_default(|name| format!(" (through {name})"));
         Some(format!("{shown}{more}{proxy}"))
     }
 

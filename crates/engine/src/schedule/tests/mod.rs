@@ -110,6 +110,9 @@ impl World {
                     self.pages.retain(|name, _| listed.iter().any(|page| page.name == *name));
                 }
                 ScheduleEffect::Validate | ScheduleEffect::EmitEvent(_) => {}
+                ScheduleEffect::SelectWorkloads | ScheduleEffect::StartTest(_) | ScheduleEffect::Notify => {
+                    panic!("{effect:?} needs a workloadSelector")
+                }
             }
         }
     }

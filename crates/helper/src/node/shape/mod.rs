@@ -57,6 +57,9 @@ pub struct Shape {
     /// Address or CIDR range that is not affected.
     #[arg(long)]
     pub except: Vec<Prefix>,
+    /// Address or CIDR range, followed by its ports that are not affected.
+    #[arg(long = "except-server")]
+    pub except_servers: Vec<Peer>,
     /// Whether the packets to the peers are affected too.
     #[arg(long)]
     pub both_directions: bool,
@@ -159,7 +162,13 @@ impl Shape {
             Ok(range) => Ok(vec![range]),
             Err(_) => resolver.resolve(host).await.map(|all| all.into_iter().map(Prefix::from).collect()),
         };
-        let mut traffic = Traffic { peers: BTreeSet::new(), except: self.except.clone(), outgoing: None };
+        let mut traffic =
+            Traffic { peers: BTreeSet::new(), except: self.except.clone(), except_servers: Vec::new(), outgoing: None };
+        for Peer { host, ports } in &self.except_servers {
+            for range in ranges(host).await? {
+                traffic.except_servers.extend(ports.iter().map(|port| (range, *port)));
+            }
+        }
         for Peer { host, ports } in &self.peers {
             traffic.peers.extend(ranges(host).await?.into_iter().map(|range| (range, ports.clone())));
         }

@@ -250,13 +250,18 @@ impl Table {
 
 /// Returns the conditions of the packets that stay unaffected, whatever their peer is.
 fn exceptions(direction: Direction, rules: &Rules<'_>) -> Vec<Condition> {
-    let Traffic { except, outgoing, .. } = rules.traffic;
+    let Traffic { except, except_servers, outgoing, .. } = rules.traffic;
     let mut all = vec![is::is_after(rules.until), is::is_loopback(direction)];
     // A packet that a service mesh has redirected to its proxy still has its first device.
     let loopback = ["127.0.0.0/8", "::1"].into_iter().filter_map(|range| range.parse().ok());
     all.extend(loopback.chain(except.iter().copied()).map(|range| is::has_peer(direction, range)));
     if outgoing.is_some() || rules.breaks.is_some() {
         all.push(is::is_not_tcp());
+    }
+    for (range, port) in except_servers {
+        all.push(
+            is::has_peer(direction, *range).into_iter().chain(is::has_port(direction, End::Remote, *port)).collect(),
+        );
     }
     if let Some(ports) = outgoing {
         all.push(is::has_port(direction, End::Remote, dns::PORT));

@@ -9,6 +9,8 @@ pub(super) struct Traffic {
     /// Addresses with their ports. No port stands for all traffic.
     pub(super) peers: BTreeSet<(Prefix, Vec<u16>)>,
     pub(super) except: Vec<Prefix>,
+    /// Addresses of servers that are not affected, each with its port.
+    pub(super) except_servers: Vec<(Prefix, u16)>,
     /// Set if only the TCP connections that the pod opens are affected.
     pub(super) outgoing: Option<ClientPorts>,
 }
@@ -26,6 +28,9 @@ impl Traffic {
     pub(super) fn contains(&self, Connection { local, remote }: Connection) -> bool {
         let is_internal = |address: IpAddr| address.is_loopback() || address == local.ip();
         if is_internal(remote.ip()) || self.except.iter().any(|range| range.contains(remote.ip())) {
+            return false;
+        }
+        if self.except_servers.iter().any(|(range, port)| range.contains(remote.ip()) && remote.port() == *port) {
             return false;
         }
         if let Some(ClientPorts { range, servers }) = &self.outgoing
@@ -49,10 +54,13 @@ mod tests {
         let traffic = Traffic {
             peers: [false, true].map(|v6| (Prefix::all_addresses(v6), Vec::new())).into(),
             except: vec!["10.96.0.1".parse().unwrap()],
+            except_servers: vec![("10.0.0.9".parse().unwrap(), 6_443)],
             outgoing: Some(ClientPorts { range: 32_768..=60_999, servers: [50_051].into() }),
         };
         for (local, remote, expected) in [
             ("10.0.0.1:40000", "10.0.0.2:5432", true),
+            ("10.0.0.1:40000", "10.0.0.9:6443", false),
+            ("10.0.0.1:40000", "10.0.0.9:5432", true),
             ("[fd00::1]:40000", "[fd00::2]:5432", true),
             ("10.0.0.1:8080", "10.0.0.2:40000", false),
             ("10.0.0.1:50051", "10.0.0.2:40000", false),

@@ -245,8 +245,12 @@ async fn check_permissions(cluster: &Cluster) -> Findings {
     let required: Vec<Permission> = runs.into_iter().chain(records).map(permission).collect();
     let missing = missing_permissions(&cluster.client(), &required).await?;
     let missing = missing.iter().map(Permission::to_string).collect::<Vec<_>>().join(", ");
-    let problem = (!missing.is_empty())
-        .then(|| Finding::problem(format!("You cannot {missing}"), "Ask for a Role with these permissions"));
+    // The roles of EKS and AKS have no custom resources.
+    let fix = format!(
+        "Ask an administrator for a Role with these permissions. With the role edit of a cloud, that is: kubectl create rolebinding soak-edit -n {} --clusterrole soak-edit --group GROUP",
+        cluster.namespace()
+    );
+    let problem = (!missing.is_empty()).then(|| Finding::problem(format!("You cannot {missing}"), &fix));
     Ok(or_healthy(problem, "You can start runs and read their records"))
 }
 

@@ -239,6 +239,15 @@ async fn write_report(source: Source<'_>, run: &RunRef, site: &Path, has_logs: b
 pub(in crate::commands) async fn reset_baseline(cluster: &Cluster, schedule: &str) -> Result<ExitCode, CliError> {
     let now = clock::now().to_rfc3339_opts(SecondsFormat::Secs, true);
     let patch = Patch::Merge(json!({"metadata": {"annotations": {label::BASELINE_SINCE: now}}}));
+    let found = cluster.get_schedule(schedule).await?;
+    // With a selector, each workload has its own baseline.
+    let workloads = Overview::new(&found).into_iter().flat_map(|overview| &overview.night.workloads);
+    for child in workloads.filter(|it| it.last_started_at.is_some()).map(|it| found.child_name(&it.workload_ref)) {
+        match cluster.api::<SoakSchedule>().patch_metadata(&child, &PatchParams::default(), &patch).await {
+            Err(kube::Error::Api(status)) if status.code == 404 => {}
+            result => drop(result.map_err(CliError::api)?),
+        }
+    }
     match cluster.api::<SoakSchedule>().patch_metadata(schedule, &PatchParams::default(), &patch).await {
         Ok(_) => print(&format!("soakschedule.soak.dev/{schedule} baseline reset; the next run starts a new one\n"))?,
         Err(kube::Error::Api(status)) if status.code == 404 => return Err(cluster.not_found(PLURAL, schedule).into()),

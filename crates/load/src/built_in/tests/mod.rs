@@ -278,5 +278,5 @@ fn requests_start_when_proxy_listens() {
         }
     });
     let config = Config::new(Generator::BuiltIn(Box::new(http)), Some(Duration::from_secs(1)));
-    assert_eq!(run(&Config { waits_for_proxy: true, ..config }).tally.successes(), 10);
+    assert_eq!(run(&Config { waits_for_connection: true, ..config }).tally.successes(), 10);
 }

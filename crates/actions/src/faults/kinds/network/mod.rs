@@ -2,6 +2,7 @@
 //!
 //! This folder may use the mechanisms of faults.
 
+mod infrastructure;
 mod neighbors;
 mod outcome;
 mod service;
@@ -112,6 +113,8 @@ async fn arguments(
         let own: BTreeSet<&String> = targets.iter().flat_map(|target| neighbors.own_addresses(target)).collect();
         arguments.push("--outgoing".into());
         arguments.extend(own.into_iter().map(|address| format!("--except={address}")));
+        let servers = infrastructure::find(ctx.cluster, targets).await?;
+        arguments.extend(servers.iter().map(|server| format!("--except-server={server}")));
     }
     Ok(arguments)
 }

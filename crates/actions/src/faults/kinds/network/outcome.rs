@@ -11,7 +11,7 @@ use super::{
     select_peers,
 };
 use crate::{
-    declared_containers, ephemeral,
+    ephemeral,
     faults::{FaultContext, InjectionError},
 };
 use soak_api::{
@@ -57,7 +57,7 @@ async fn explain(
     let client = ctx.resolve(&entry.target).await?;
     let Some(target) = client.get().await? else { return Ok(()) };
     if fault.outgoing {
-        figures.proxy = declared_containers::proxy(&ephemeral::parse(&target)).map(str::to_owned);
+        figures.proxy = soak_api::mesh::proxy(&ephemeral::parse(&target)).map(str::to_owned);
     }
     // Dead connections are only those at the start.
     if fault.connections != Some(ConnectionFault::Dead)
