@@ -182,7 +182,7 @@ pub struct Workload {
     pub max_targets: u64,
     /// Name of the proxy of a service mesh, through which the pods send their traffic.
     pub proxy: Option<String>,
-    /// Whether the cluster chooses the user of each pod, and refuses others, as OpenShift does.
+    /// Whether the cluster chooses the user of each pod, and refuses others.
     pub assigns_users: bool,
     /// OpenAPI spec of the pods.
     pub description: Option<Document>,
