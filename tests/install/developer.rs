@@ -19,6 +19,7 @@ async fn create_tenant() -> Namespace {
         "subjects": [{"kind": "User", "name": USER}],
     });
     tenant.apply(binding).await;
+    add_roles_of_add_ons(&tenant).await;
     let documents = serde_yaml_ng::Deserializer::from_str(include_str!("shop.yaml"));
     let objects: Vec<Value> = documents.map(|it| Value::deserialize(it).unwrap()).collect();
     for object in objects {
@@ -42,6 +43,22 @@ async fn test_as_developer(tenant: &Namespace, options: &str) -> (Option<i32>, S
     command.arg("--report").arg(Path::new(env!("CARGO_TARGET_TMPDIR")).join(&tenant.name));
     let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
     (output.status.code(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
+}
+
+/// Gives the user what Argo Rollouts and metrics-server add to the role `edit`. Without them, these resources don't exist.
+async fn add_roles_of_add_ons(tenant: &Namespace) {
+    let (version, metadata) = ("rbac.authorization.k8s.io/v1", json!({"name": "add-ons"}));
+    let rules = json!([
+        {"apiGroups": ["argoproj.io"], "resources": ["rollouts"], "verbs": ["get", "list", "patch", "watch"]},
+        {"apiGroups": ["metrics.k8s.io"], "resources": ["pods"], "verbs": ["get", "list", "watch"]},
+    ]);
+    tenant.apply(json!({"apiVersion": version, "kind": "Role", "metadata": metadata, "rules": rules})).await;
+    let binding = json!({
+        "apiVersion": version, "kind": "RoleBinding", "metadata": metadata,
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "add-ons"},
+        "subjects": [{"kind": "User", "name": USER}],
+    });
+    tenant.apply(binding).await;
 }
 
 /// Returns the permissions of the account for tests that the user lacks.

@@ -1,5 +1,5 @@
 {{- if .Values.rbac.testAccounts }}
-# Permissions of runs with spec.test. They exceed those of the role edit, with the roles of Argo Rollouts, only by
+# Permissions of runs with spec.test. They exceed those of the role edit, with the roles of Argo Rollouts and metrics-server, only by
 # pods/ephemeralcontainers.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
