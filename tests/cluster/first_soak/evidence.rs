@@ -11,12 +11,16 @@ async fn evidence_has_pod_that_rollout_has_removed() {
     let namespace = Namespace::create("removed-pod").await;
     let _operator = Operator::start_in_namespace(&namespace, "soak-system", &[]);
     create_secret(&namespace).await;
-    let shop = |program: &str| json!({"manifest": workload("Deployment", "shop", program), "deleteAfter": "Run"});
+    let shop = |program: &str| {
+        let mut manifest = workload("Deployment", "shop", program);
+        manifest["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = json!(10);
+        json!({"manifest": manifest, "deleteAfter": "Run"})
+    };
     let ready = json!({"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}, "successCondition": "ready(object)"});
     let steps = json!([
         {"name": "create", "apply": shop(r#"echo "lost the index of $PASSWORD"; trap 'echo stopping; exit' TERM; sleep 999 & wait"#)},
         {"name": "ready", "wait": ready},
-        {"name": "replace", "apply": shop("echo healthy; sleep 999")},
+        {"name": "replace", "apply": shop("echo healthy; trap exit TERM; sleep 999 & wait")},
         {"name": "replaced", "wait": ready},
         {"name": "settle", "sleep": {"duration": "5s"}},
         {"name": "fails", "assert": {"conditions": [{"expression": "false"}]}},
@@ -67,19 +71,27 @@ async fn log_monitor_follows_restarted_and_replaced_pods() {
     // The first container of each pod crashes, and its successor writes to the log while it is deleted.
     let program = r#"echo "panic: recovered"
         if mkdir /dev/shm/started; then printf '\033[31mpanic\033[0m: login with %s\n' "$PASSWORD"; exit 2; fi
-        trap 'echo "WARNING: DATA RACE"; exit' TERM; touch /tmp/ready; sleep 999 & wait"#;
+        trap 'echo "WARNING: DATA RACE"; sleep 10; exit' TERM; touch /tmp/ready; sleep 999 & wait"#;
     let mut shop = workload("Deployment", "shop", program);
     shop["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] =
         json!({"exec": {"command": ["cat", "/tmp/ready"]}, "periodSeconds": 1});
+    // On a busy node, the program and the reader of its log both need seconds.
+    shop["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] = json!(30);
+    let has_counted = |name: &str, lines: u8| {
+        let sum = "double(monitors.logs.samples) * monitors.logs.mean";
+        let expression = format!("has(monitors.logs.mean) && {sum} > {lines}.0 - 0.5");
+        json!({"name": name, "assert": {"conditions": [{"expression": expression}]}, "retry": {"limit": 6}})
+    };
     let selector = json!({"matchLabels": {"app": "shop"}});
     let ready = json!({"objectRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "shop"}, "successCondition": "ready(object)"});
     let kill = json!({"template": {"target": {"selector": selector}, "podKill": {}, "recovery": ready}});
     let steps = json!([
         {"name": "create", "when": "cycle.number == 1", "apply": {"manifest": shop, "deleteAfter": "Run"}},
         {"name": "ready", "wait": ready},
-        // A step that reads the monitor waits until it has the log, which disappears with the pod.
-        {"name": "followed", "assert": {"conditions": [{"expression": "monitors.logs.samples >= 0"}]}},
+        // The log disappears with the pod.
+        has_counted("followed", 1),
         {"name": "kill", "when": "cycle.number == 1", "inject": kill},
+        has_counted("counted", 3),
     ]);
     let logs = json!({"selector": selector, "patterns": ["^panic", "DATA RACE"], "ignore": ["recovered"], "policy": "FailCycle"});
     let spec = json!({
@@ -95,13 +107,12 @@ async fn log_monitor_follows_restarted_and_replaced_pods() {
         "{}",
         status.message
     );
-    assert_eq!(status.check_results()[0].evidence.value, Some(3.0), "each line counts once");
-
     let cycles = namespace.records(&run, "cycle").await;
     let mut lines: Vec<_> =
         cycles[0]["monitors"][0]["lines"].as_array().unwrap().iter().filter_map(|line| line["text"].as_str()).collect();
     lines.sort_unstable();
     assert_eq!(lines, ["WARNING: DATA RACE", "panic: login with [redacted]", "panic: login with [redacted]"]);
+    assert_eq!(status.check_results()[0].evidence.value, Some(3.0), "each line counts once");
     assert!(cycles[1]["evidence"].is_null() && cycles[1]["monitors"][0]["lines"].is_null(), "{}", cycles[1]);
     let (logs, _) = soak(&namespace, &["logs", "logs", "--failed"]);
     for expected in ["cycle 1: previous log of shop-", "(Error, exit code 2) <==", "restarts: 1", "Normal shop-"] {
