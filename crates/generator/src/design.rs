@@ -1,9 +1,9 @@
 //! Decisions from which the spec and the plan of a soak follow.
 
-use crate::load_balancers::LoadBalancer;
 use crate::{
-    Refusal, Setting, TestOptions, Workload,
+    Refusal, Setting, TestOptions, Workload, fault_choice,
     faults::{self, Cause, Faults, Omission},
+    load_balancers::LoadBalancer,
     options::{self, OptionsExt},
     policies,
     ports::{self, NoPort},
@@ -15,7 +15,7 @@ use crate::{
     traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
-    Duration, advice,
+    advice,
     advice::{Advice, TestOption},
     findings::ExperimentKind,
     spec::{load::MAX_CONNECTION_RATE, monitor::MAX_USAGE_MONITORS},
@@ -39,9 +39,6 @@ const MAX_MEASURED_REPLICAS: u64 = 12;
 pub(crate) const MAX_LOGGED_REPLICAS: u64 = 30;
 /// Maximum number of pods that get the faults of a cycle. The clients of many pods would add up in a shared database.
 const MAX_TARGETS: u64 = 4;
-/// Limits for the duration of the outage of one dependency, in seconds.
-const MIN_OUTAGE_SECONDS: u64 = 30;
-const MAX_OUTAGE_SECONDS: u64 = 60;
 /// Maximum length of the name of a workload in the names of the generated objects.
 const MAX_NAME: usize = 40;
 
@@ -91,16 +88,20 @@ impl<'a> Design<'a> {
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
         let release = release.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
         let selection = Selection::new(&options.faults, release.is_some());
-        let mut faults = choose_faults(&selection, workload, traffic.as_ref())?;
-        if traffic.is_err() && workload.script.is_none() && options.faults.is_empty() {
-            fit_into_duration(&mut faults, workload, options.duration);
+        let mut faults = fault_choice::choose(&selection, workload, traffic.as_ref())?;
+        if let Some(duration) = options.duration
+            && traffic.is_err()
+            && workload.script.is_none()
+            && options.faults.is_empty()
+        {
+            fault_choice::fit_into_duration(&mut faults, workload, duration);
         }
         let mut times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             Refusal::invalid(TestOption::Duration, format!("must be at least {minimum}{cause}"))
         })?;
         if faults.outage.is_some() {
-            let seconds = outage_seconds(workload);
+            let seconds = fault_choice::outage_seconds(workload);
             if options.duration.is_some() {
                 times.fit_outages(seconds, &faults, release.is_some());
             } else {
@@ -355,7 +356,9 @@ impl<'a> Design<'a> {
                 "give the workload a separate Service".into(),
             );
         }
-        if let Some(balancer) = self.load_balancer().filter(|_| self.faults.replaces_pods() || self.release.is_some()) {
+        if let Some(balancer) = self.load_balancer()
+            && (self.faults.replaces_pods() || self.release.is_some())
+        {
             add(
                 format!("requests through {} while pods are replaced", balancer.title),
                 "the load goes directly to the Service".into(),
@@ -494,49 +497,4 @@ fn choose_traffic(
         Err(problem) => Err(NoLoad::NoPort(problem)),
         Ok(port) => Ok(Traffic::new(workload, &port, options, name)?),
     })
-}
-
-/// Returns the experiments that are possible. No drain could delete a pod against its budget, so a kill needs its name then.
-fn choose_faults(
-    selection: &Selection,
-    workload: &Workload,
-    traffic: Result<&Traffic, &NoLoad>,
-) -> Result<Faults, Refusal> {
-    let mut faults = Faults::new(&selection.resolve()?, workload, traffic);
-    if let Some(obstacle) = workload.eviction_obstacle()
-        && faults.kill.take_if(|kill| !selection.names(kill.kind)).is_some()
-    {
-        let fix = advice![
-            "let the budget allow one pod, or name the fault, as in ",
-            TestOption::Faults.list(&["all", "kill"])
-        ];
-        faults.omitted.retain(|it| it.part != faults::CRASH || selection.names(ExperimentKind::Crash));
-        if faults.crash.take_if(|crash| !selection.names(crash.kind)).is_some() {
-            faults.omitted.push(Omission::new(faults::CRASH, Cause::Workload, &*obstacle, fix.clone()));
-        }
-        faults.omitted.push(Omission::new("the kill", Cause::Workload, obstacle, fix));
-    }
-    Ok(faults)
-}
-
-fn outage_seconds(workload: &Workload) -> u64 {
-    workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS)
-}
-
-/// Leaves out the network faults if a duration is too short for them. Without a load, they are only a smaller part of the test.
-fn fit_into_duration(faults: &mut Faults, workload: &Workload, duration: Option<Duration>) {
-    let Some(duration) = duration.filter(|_| !faults.network().is_empty()) else { return };
-    let mut minimum = Duration::from_secs(Timetable::minimum(faults, false));
-    if let Ok(times) = Timetable::new(Some(minimum), faults, false)
-        && faults.outage.is_some()
-    {
-        minimum = times.minimum_with_outage(outage_seconds(workload), faults, false);
-    }
-    if duration < minimum {
-        faults.repeated.retain(|fault| !fault.kind.is_of_network());
-        faults.outage = None;
-        let reason = advice!["the ", TestOption::Duration, " has no room for them"];
-        let fix = advice!["use ", TestOption::Duration.set(minimum), " or more"];
-        faults.omitted.push(Omission::new(faults::NETWORK_FAULTS, Cause::Limit, reason, fix));
-    }
 }

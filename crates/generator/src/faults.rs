@@ -172,7 +172,9 @@ impl Faults {
             }
         }
         faults.is_in_mesh = workload.proxy.is_some();
-        if let Some(proxy) = workload.proxy.as_ref().filter(|_| !faults.network().is_empty()) {
+        if let Some(proxy) = &workload.proxy
+            && !faults.network().is_empty()
+        {
             faults.outage = None;
             let reason = format!("the connections are those of the proxy {proxy}");
             faults.omitted.push(Omission::new(

@@ -8,6 +8,7 @@ mod budgets;
 mod container;
 mod design;
 mod experiments;
+mod fault_choice;
 mod faults;
 pub mod fleet;
 mod hints;

@@ -33,7 +33,10 @@ pub(crate) fn find<'a>(workload: &'a Workload, port: &Port<'_>) -> Option<&'a Po
 
 /// Returns whether the Service of a port sends all requests of a client to one pod, or only to those on its node.
 pub(crate) fn is_sticky(port: &Port<'_>) -> bool {
-    let Some(spec) = port.service.spec.as_ref().filter(|_| !port.is_headless()) else { return false };
+    let Some(spec) = &port.service.spec else { return false };
+    if port.is_headless() {
+        return false;
+    }
     spec.session_affinity.as_deref() == Some("ClientIP") || spec.internal_traffic_policy.as_deref() == Some("Local")
 }
 

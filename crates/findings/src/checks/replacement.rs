@@ -25,23 +25,24 @@ pub(super) fn explain(run: &Run<'_>, finding: &mut Finding, failed: &FailedReque
     let suspects = run.plan.and_then(|plan| plan.suspects.get(part.kind.name())).map_or(&[][..], Vec::as_slice);
     let dependencies = &run.incidents.dependencies[..];
     let error = failed.by_cause.iter().max_by_key(|(_, count)| **count).map(|(error, _)| error.as_str());
-    let found = match error {
-        Some(error) if cause::to_status(error).is_some() => explain_status(suspects, dependencies),
-        _ if !suspects.is_empty() => {
-            let fixes: Vec<&str> = suspects.iter().map(|suspect| fix(*suspect)).collect();
-            Some((suspects.iter().map(|suspect| suspect.describe().to_owned()).collect(), fixes.join("; ")))
-        }
-        Some(cause::CONNECTION_REFUSED | cause::CONNECTION_CLOSED) => Some((Vec::new(), WITH_HOOK.into())),
-        _ => explain_status(suspects, dependencies),
+    let has_status = error.is_some_and(|error| cause::to_status(error).is_some());
+    let is_closed = matches!(error, Some(cause::CONNECTION_REFUSED | cause::CONNECTION_CLOSED));
+    let found = if has_status || suspects.is_empty() && !is_closed {
+        explain_status(suspects, dependencies)
+    } else if suspects.is_empty() {
+        Some((Vec::new(), WITH_HOOK.into()))
+    } else {
+        let fixes: Vec<&str> = suspects.iter().map(|suspect| fix(*suspect)).collect();
+        Some((suspects.iter().map(|suspect| suspect.describe().to_owned()).collect(), fixes.join("; ")))
     };
     let Some((details, mut fix)) = found else { return };
     let concerns_hook =
-        suspects.contains(&Suspect::NoPreStop) && error.and_then(cause::to_status).is_none() || fix == WITH_HOOK;
+        if suspects.is_empty() { is_closed } else { !has_status && suspects.contains(&Suspect::NoPreStop) };
     if concerns_hook && run.plan.is_some_and(|plan| plan.load_balancer.is_some()) {
         fix += "; a load balancer of a cloud needs 30 seconds or more, and a longer grace period";
     }
     // Only full pools exceed the limit of a database.
-    if error.is_some_and(|error| cause::to_status(error).is_some()) && find_pool(dependencies).is_some() {
+    if has_status && find_pool(dependencies).is_some() {
         finding.repeat = parts::repeat(run, PartKind::SecondBurst);
     }
     finding.details.splice(..0, details);
