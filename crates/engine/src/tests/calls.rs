@@ -62,6 +62,8 @@ pub(super) struct Pod {
     pub(super) jobs: Option<fn(i64) -> Option<i64>>,
     /// Returns the memory in MiB.
     pub(super) memory: fn(f64) -> f64,
+    /// Seconds between two readings of the memory.
+    pub(super) interval: i64,
 }
 
 const fn busy(connections: u32, packets: u32) -> CallCounts {
@@ -93,7 +95,7 @@ fn worker(calls: fn(i64) -> CallCounts) -> Pod {
 
 pub(super) fn service(calls: fn(i64) -> CallCounts) -> Pod {
     let template = network("Reset", &json!({"load": "users"}));
-    Pod { template, calls, requests: Some(|_| None), jobs: None, memory: |_| 10.0 }
+    Pod { template, calls, requests: Some(|_| None), jobs: None, memory: |_| 10.0, interval: 5 }
 }
 
 impl Pod {
@@ -137,6 +139,8 @@ impl Pod {
                     counts: (self.calls)(second),
                 };
                 readings.add_calls(CallSample { from: until - 5_000, until, servers: vec![server] });
+            }
+            if second % self.interval == 0 {
                 let total = MEBIBYTE * (self.memory)((now - origin).as_seconds_f64());
                 readings.add(Reading { resource: Resource::Memory, at: until, total, changes: Vec::new() });
             }
@@ -285,6 +289,19 @@ fn optional_dependency_blocks_only_if_requests_time_out() {
         [hang(|_| None), hang(|second| (START + 10..START + 20).contains(&second).then_some(cause::TIMEOUT))],
         ["Succeed", "Hang"]
     );
+}
+
+#[test]
+fn outage_waits_for_enough_readings_of_slow_inspector_only_if_memory_rises() {
+    let outage = |memory| {
+        let template = network("Reset", &json!({"load": "users", "examine": true, "minDuration": "30s"}));
+        let status = Pod { template, memory, interval: 15, ..service(|_| busy(2, 100)) }.run_for(100);
+        let outage = status.incidents.unwrap().faults.remove(0).outage.unwrap();
+        (outage.seconds > 30.0, outage.growth.is_some())
+    };
+    assert_eq!(outage(|_| 10.0), (false, false));
+    assert_eq!(outage(|second| (3.0 * (second - 100.0)).clamp(0.0, 300.0)), (true, true));
+    assert_eq!(outage(|second| (second - 100.0).clamp(0.0, 12.0)), (true, false));
 }
 
 #[test]

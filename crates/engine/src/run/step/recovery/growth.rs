@@ -34,10 +34,10 @@ pub(super) fn is_open(from: DateTime<Utc>, context: &Context<'_>) -> bool {
     };
     let is_rising = |container: &ContainerReadings| {
         let during = find_readings(container, from, context.now);
-        let Some(([first, .., last], start)) = during.last_chunk::<READINGS>().zip(during.first()) else {
-            return false;
-        };
-        last.total - first.total >= SUSPICIOUS_RISE && last.total - start.total < CERTAIN_RISE
+        let [first, .., last] = during[during.len().saturating_sub(READINGS)..] else { return false };
+        // An inspector on a busy node reads less often, and no rise counts before it has enough readings.
+        let is_certain = during.len() >= READINGS && last.total - during[0].total >= CERTAIN_RISE;
+        last.total - first.total >= SUSPICIOUS_RISE && !is_certain
     };
     !containers.clone().any(is_near_limit) && containers.into_iter().any(is_rising)
 }
