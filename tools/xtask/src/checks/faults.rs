@@ -12,8 +12,8 @@ use clap::Args;
 
 use crate::{cluster, kubectl::Kubectl, operator, tools, workspace};
 
-/// Default number of concurrent sessions, for two cores. With more, requests can take so long that a revert misses its deadline.
-const PARALLEL: usize = 3;
+/// Default number of concurrent sessions, one for each of two cores. With more, requests can take so long that a revert misses its deadline.
+const PARALLEL: usize = 2;
 
 /// Number of seeds in the short campaign, which covers each scenario once.
 pub const SHORT: u64 = 25;
