@@ -106,7 +106,7 @@ async fn cycle_whose_fault_had_no_effect_is_inconclusive() {
 }
 
 #[tokio::test]
-async fn harmless_patch_and_misspelled_object_do_not_count_as_effect() {
+async fn rare_harmless_patch_and_misspelled_object_do_not_count_as_effect() {
     let namespace = create_namespace("effect").await;
     let rule = |group: &str, resource: &str| json!({"apiGroups": [group], "resources": [resource], "verbs": ["*"]});
     namespace.allow("faults", json!([rule("soak.dev", "failureinjections"), rule("apps", "deployments")])).await;

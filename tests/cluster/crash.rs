@@ -201,7 +201,7 @@ async fn rare_run_succeeds_after_crash_while_background_step_stops() {
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_in_parallel_group() {
+async fn rare_run_succeeds_after_crash_in_parallel_group() {
     check_crash("group", Restart::AfterPodsFinish, |run| {
         is_running(run, "group/left") && is_running(run, "group/right")
     })
@@ -216,12 +216,12 @@ async fn rare_run_succeeds_after_crash_in_cooldown() {
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_in_cleanup() {
+async fn rare_run_succeeds_after_crash_in_cleanup() {
     check_crash("cleanup", Restart::AfterPodsFinish, |run| is_running(run, "tidy")).await;
 }
 
 #[tokio::test]
-async fn run_succeeds_after_crash_when_record_is_stored() {
+async fn rare_run_succeeds_after_crash_when_record_is_stored() {
     let namespace = Namespace::create("crash").await;
     let recorder = PodRecorder::start(&namespace);
     let maps: Api<ConfigMap> = Api::namespaced(namespace.client.clone(), &namespace.name);

@@ -95,7 +95,7 @@ impl Nightly {
 }
 
 #[tokio::test]
-async fn baseline_has_runs_that_limits_delete_but_not_those_that_users_delete() {
+async fn rare_baseline_has_runs_that_limits_delete_but_not_those_that_users_delete() {
     let nightly = Nightly::create(json!({"successfulRunsHistoryLimit": 1})).await;
     let operator = Operator::start(&nightly.namespace);
     nightly.expect("n1", 100, "NoBaseline", "no earlier run").await;

@@ -106,7 +106,7 @@ fn completion_separates_description_with_tab() {
 
 /// The plugin must neither accept objects that the API server rejects, nor reject valid ones.
 #[tokio::test]
-async fn validation_has_same_result_as_api_server() {
+async fn rare_validation_has_same_result_as_api_server() {
     let namespace = Namespace::create("plugin").await;
     let step = json!({"name": "s", "sleep": {"duration": "1s"}});
     let phases = json!([{"name": "p", "steps": [step]}]);

@@ -159,7 +159,7 @@ async fn aborted_run_cleans_up_in_every_phase() {
 }
 
 #[tokio::test]
-async fn deleted_run_cleans_up_in_every_phase() {
+async fn rare_deleted_run_cleans_up_in_every_phase() {
     let namespace = namespace("delete").await;
     let _operator = Operator::start(&namespace);
     for (name, _) in run_phases() {

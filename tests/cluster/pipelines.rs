@@ -31,7 +31,7 @@ fn job(namespace: &Namespace, arguments: &[&str], variables: &[(&str, &str)], co
 }
 
 #[tokio::test]
-async fn later_job_collects_each_verdict_once() {
+async fn rare_later_job_collects_each_verdict_once() {
     let namespace = Namespace::create("pipeline").await;
     let steps = json!([{"name": "s", "assert": {"conditions": [{"expression": "params.result == 'good'"}]}}]);
     namespace

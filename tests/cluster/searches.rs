@@ -98,7 +98,7 @@ async fn wait_for_runs(namespace: &Namespace, count: usize) {
 }
 
 #[tokio::test]
-async fn search_survives_crashes_keeps_few_runs_and_notifies() {
+async fn rare_search_survives_crashes_keeps_few_runs_and_notifies() {
     let namespace = namespace().await;
     let (received, names) = (Arc::<Mutex<Vec<Value>>>::default(), Arc::<Mutex<BTreeMap<String, String>>>::default());
     let (bodies, recorded) = (received.clone(), names.clone());

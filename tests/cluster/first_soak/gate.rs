@@ -63,7 +63,7 @@ async fn release_that_renames_field_fails_with_its_path() {
 }
 
 #[tokio::test]
-async fn restored_image_ends_gate_with_name_of_tool() {
+async fn rare_restored_image_ends_gate_with_name_of_tool() {
     let namespace = Namespace::create("gate-restored").await;
     let _operator = start(&namespace, "20s").await;
     for step in ["old", "new"] {

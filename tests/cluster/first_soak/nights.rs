@@ -83,7 +83,7 @@ async fn night_tests_each_workload_once_despite_crash() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn command_for_all_has_line_for_each_and_worst_exit_code() {
+async fn rare_command_for_all_has_line_for_each_and_worst_exit_code() {
     let namespace = namespace_with_fleet().await;
     let _operator = start_operator(&namespace);
     let report = directory(&namespace).join("all");

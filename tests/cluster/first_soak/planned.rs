@@ -38,7 +38,7 @@ async fn finish(namespace: &Namespace, name: &str, spec: Value) -> RunState {
 }
 
 #[tokio::test]
-async fn dry_run_shows_plan_and_changed_workload_breaks_agreement() {
+async fn rare_dry_run_shows_plan_and_changed_workload_breaks_agreement() {
     let namespace = namespace_with_shop().await;
     let _operator = start_operator(&namespace);
     let dry = finish(&namespace, "dry", json!({"dryRun": true, "test": test_with(&json!({}))})).await;
@@ -61,7 +61,7 @@ async fn dry_run_shows_plan_and_changed_workload_breaks_agreement() {
 }
 
 #[tokio::test]
-async fn test_keeps_its_plan_after_crash_and_next_one_waits_for_it() {
+async fn rare_test_keeps_its_plan_after_crash_and_next_one_waits_for_it() {
     let namespace = namespace_with_shop().await;
     let operator = start_operator(&namespace);
     start_with_roles(&namespace, "first", json!({"test": test_with(&json!({}))})).await;

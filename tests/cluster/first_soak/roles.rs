@@ -7,7 +7,7 @@ use crate::support::{Namespace, Operator, is_running, operator_image, phase, scr
 use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
-async fn generated_soak_has_all_permissions_and_tests_its_faults() {
+async fn rare_generated_soak_has_all_permissions_and_tests_its_faults() {
     let namespace = Namespace::create("init").await;
     let _operator = Operator::start_in_namespace(&namespace, "soak-system", &["--helper-image", &operator_image()]);
     create_secret(&namespace).await;

@@ -96,7 +96,7 @@ async fn test_needs_consent_label_and_operator_and_then_succeeds_alone() {
 }
 
 #[tokio::test]
-async fn interrupt_aborts_and_next_test_fails_at_its_first_finding() {
+async fn rare_interrupt_aborts_and_next_test_fails_at_its_first_finding() {
     let namespace = Namespace::create("test-interrupt").await;
     let _operator = start_operator(&namespace);
     create_secret(&namespace).await;

@@ -9,7 +9,7 @@ use crate::support::{phase, plugin};
 use soak_api::checkpoint::RunPhase;
 
 #[tokio::test]
-async fn container_that_spins_at_its_limit_fails_run() {
+async fn rare_container_that_spins_at_its_limit_fails_run() {
     let namespace = restricted_namespace().await;
     let request = serve(&namespace, "none").await;
     let container = json!({

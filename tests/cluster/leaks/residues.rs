@@ -7,7 +7,7 @@ use crate::support::{phase, plugin};
 use soak_api::{SoakRun, checkpoint::RunPhase};
 
 #[tokio::test]
-async fn hanging_pod_is_replaced_and_residue_of_later_fault_is_found() {
+async fn rare_hanging_pod_is_replaced_and_residue_of_later_fault_is_found() {
     let namespace = restricted_namespace().await;
     let rules = json!([
         {"apiGroups": [""], "resources": ["pods"], "verbs": ["create", "delete", "get", "list", "patch", "watch"]},
@@ -42,11 +42,12 @@ async fn hanging_pod_is_replaced_and_residue_of_later_fault_is_found() {
         {"name": "start", "when": "cycle.number == 1", "sleep": {"duration": "10s"}},
         {"name": "crawl", "inject": {"template": {"target": target, "clients": crawl}}},
     ]);
+    // Each request to the hanging pod leaves a goroutine. At a higher rate, a slow replacement lets that become the first finding.
     let http = json!({"requests": [{"name": "home", "url": "http://shop:8080/"}], "connectionLifetime": "200ms", "timeout": "2s"});
     let spec = json!({
         "cycles": 4,
         "setup": [{"name": "ready", "wait": {"objectRef": workload, "successCondition": "ready(object)"}}],
-        "loads": [{"name": "shop", "rate": 5, "minShare": "10%", "http": http}],
+        "loads": [{"name": "shop", "rate": 2, "minShare": "10%", "http": http}],
         "phases": [
             {"name": "serve", "when": "cycle.number == 1", "steps": [{"name": "serve", "sleep": {"duration": "5s"}}]},
             {"name": "faults", "onNotRecovered": {"replacePodsOf": workload}, "steps": steps},

@@ -97,7 +97,7 @@ async fn class_of_jvm_is_named_and_read_only_tmp_is_reported_early() {
 }
 
 #[tokio::test]
-async fn node_that_exits_on_signal_gets_it_once_and_fails_nothing() {
+async fn rare_node_that_exits_on_signal_gets_it_once_and_fails_nothing() {
     let namespace = restricted_namespace().await;
     let pods = ["first", "second"];
     let mut requests = Vec::new();

@@ -14,7 +14,7 @@ fn cycles(run: &SoakRun) -> u32 {
 }
 
 #[tokio::test]
-async fn counts_match_server_after_killed_operator_and_deleted_worker() {
+async fn rare_counts_match_server_after_killed_operator_and_deleted_worker() {
     let web = Web::start("", json!({})).await;
     let (namespace, operator) = (&web.namespace, web.operator());
     let requests = json!([
@@ -138,7 +138,7 @@ async fn record_and_report_show_what_fault_did_to_requests() {
 }
 
 #[tokio::test]
-async fn checks_tell_fault_from_calm_time_after_restart_of_operator() {
+async fn rare_checks_tell_fault_from_calm_time_after_restart_of_operator() {
     let web = Web::start("", json!({})).await;
     let (fault, operator) = (web.unplug("12s").await, web.operator());
     let http = json!({"requests": [{"name": "home", "url": "http://web/"}], "connectionLifetime": "200ms"});
@@ -171,7 +171,7 @@ async fn checks_tell_fault_from_calm_time_after_restart_of_operator() {
 }
 
 #[tokio::test]
-async fn one_broken_pod_of_three_fails_third_of_requests() {
+async fn rare_one_broken_pod_of_three_fails_third_of_requests() {
     let web = Web::start("listen 8081 http2;", json!({})).await;
     let broken = super::config("listen 8081 http2; return 503;");
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "broken"}, "stringData": {"nginx.conf": broken}});
@@ -204,7 +204,7 @@ async fn one_broken_pod_of_three_fails_third_of_requests() {
 }
 
 #[tokio::test]
-async fn fault_without_requests_has_no_failed_requests() {
+async fn rare_fault_without_requests_has_no_failed_requests() {
     let web = Web::start("", json!({})).await;
     let fault = web.unplug("2s").await;
     let _operator = web.operator();

@@ -90,7 +90,7 @@ async fn etcd_has_each_write_of_grpc_and_answers_tcp() {
 }
 
 #[tokio::test]
-async fn load_outlasts_tokens_that_live_30_seconds() {
+async fn rare_load_outlasts_tokens_that_live_30_seconds() {
     let web = Web { namespace: Namespace::create("tokens").await };
     let (namespace, _operator) = (&web.namespace, web.operator());
     namespace.allow("secrets", json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}])).await;

@@ -24,7 +24,7 @@ async fn start() -> Web {
 }
 
 #[tokio::test]
-async fn dose_has_credentials_of_load_and_step_waits_for_recovery() {
+async fn rare_dose_has_credentials_of_load_and_step_waits_for_recovery() {
     let web = start().await;
     web.unplug("1s").await;
     let _operator = web.operator();

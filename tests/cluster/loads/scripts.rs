@@ -91,7 +91,7 @@ async fn locust_counts_each_request_and_merges_percentiles() {
 }
 
 #[tokio::test]
-async fn script_runs_as_owner_of_its_files_and_can_write_next_to_them() {
+async fn rare_script_runs_as_owner_of_its_files_and_can_write_next_to_them() {
     let web = Web::start("", json!({})).await;
     let _operator = web.operator();
     let script = format!("open('result.txt', 'w').write(open('locustfile.py').read())\n{LOCUST}");

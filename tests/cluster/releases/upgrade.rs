@@ -82,7 +82,7 @@ async fn finished_runs_of_format_5_keep_their_verdicts() {
 }
 
 #[tokio::test]
-async fn active_run_of_format_5_is_aborted_after_upgrade() {
+async fn rare_active_run_of_format_5_is_aborted_after_upgrade() {
     let release = Release::named("9e6501f");
     let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
     apply_manifest(&cluster, &release, "active");
@@ -103,7 +103,7 @@ async fn finished_runs_of_format_6_keep_their_findings() {
 }
 
 #[tokio::test]
-async fn active_run_of_format_6_is_aborted_after_upgrade() {
+async fn rare_active_run_of_format_6_is_aborted_after_upgrade() {
     let release = Release::named("f62f5ae");
     let cluster = ControlPlane::start(&release, &release.objects_in(&["active"])).await;
     cluster.kubectl(&["apply", "--filename", release.path("manifests/roles-of-active.yaml").to_str().unwrap()]);
@@ -111,7 +111,7 @@ async fn active_run_of_format_6_is_aborted_after_upgrade() {
 }
 
 #[tokio::test]
-async fn manifests_of_format_6_are_valid_and_their_roles_are_enough() {
+async fn rare_manifests_of_format_6_are_valid_and_their_roles_are_enough() {
     let release = Release::named("f62f5ae");
     let metadata = json!({"name": "me-tenant", "uid": "1", "creationTimestamp": "2027-01-04T00:00:00Z"});
     let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
