@@ -43,6 +43,9 @@ pub struct Settings {
     /// Number of requests per second in `bugs` and `incidents`, in place of the default of the test. More soaks then fit on the machine.
     #[arg(long)]
     rate: Option<u32>,
+    /// End each soak of `bugs` or `incidents` at its first error.
+    #[arg(long, conflicts_with = "record")]
+    fail_fast: bool,
     /// Record each soak of `bugs` or `incidents` in tests/recordings, for `cargo xtask replay`.
     #[arg(long)]
     pub record: bool,
@@ -155,6 +158,7 @@ impl<'a> Batch<'a> {
     fn soak<C: Case>(&self, case: &C) -> Result<()> {
         let (name, mut options) = case.arguments();
         options.extend(self.settings.rate.map(|rate| format!("--rate={rate}")));
+        options.extend(self.settings.fail_fast.then(|| "--fail-fast".into()));
         let subject = Subject {
             namespace: &format!("{}-{}", self.name, case.name()),
             manifests: &case.manifests()?,

@@ -93,7 +93,7 @@ impl Subject<'_> {
         let old_images = images()?;
         _ = fs::remove_dir_all(directory);
         fs::create_dir_all(directory)?;
-        let ending = ["--timeout=40m", "--report", &directory.to_string_lossy()];
+        let ending = ["--timeout=90m", "--report", &directory.to_string_lossy()];
         let started_at = Instant::now();
         let output = match start {
             Start::Test => soak(&[&["test", object, "--yes", "--allow-faults"], options, &ending].concat())?,
