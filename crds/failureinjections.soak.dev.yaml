@@ -191,6 +191,14 @@ spec:
                             type: string
                           maxItems: 64
                           type: array
+                        idleFor:
+                          description: 'Time without any packet, not even a keep-alive, after which a connection goes silent, as behind a NAT gateway. Requires `connections: Dead`. Without it, all open connections go silent at once.'
+                          maxLength: 32
+                          nullable: true
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                            rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                         jitter:
                           description: Largest random change of the delay in both directions. Packets keep their order. At most `delay`.
                           maxLength: 32
@@ -637,7 +645,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -655,7 +663,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -703,7 +711,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -721,7 +729,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -771,7 +779,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -789,7 +797,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -873,6 +881,12 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                        skip:
+                          description: Number of objects at the start of `order` that aren't selected, unless no other one matches. The recovery of a load also waits for these pods. Requires the order `Oldest`.
+                          maximum: 64.0
+                          minimum: 1.0
+                          nullable: true
+                          type: integer
                       type: object
                       x-kubernetes-validations:
                       - message: count and percent must not be set together
@@ -1133,7 +1147,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1151,7 +1165,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1195,7 +1209,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -1213,7 +1227,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -1263,7 +1277,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1281,7 +1295,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1439,6 +1453,14 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                  idleFor:
+                    description: 'Time without any packet, not even a keep-alive, after which a connection goes silent, as behind a NAT gateway. Requires `connections: Dead`. Without it, all open connections go silent at once.'
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                   jitter:
                     description: Largest random change of the delay in both directions. Packets keep their order. At most `delay`.
                     maxLength: 32
@@ -1752,6 +1774,14 @@ spec:
                     - kind
                     - name
                     type: object
+                  pause:
+                    description: Time for which the loads pause once the fault is active. The time to recover starts after that. Requires `load` and `network.idleFor`.
+                    maxLength: 32
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration in days, hours, minutes, seconds and milliseconds, such as 1d12h, 1.5h, 90s or 250ms
+                      rule: self.matches('^([0-9]{1,5}(([.][0-9]{1,3})?(d|h|m|s)|ms)){1,5}$')
                   probe:
                     anyOf:
                     - required:
@@ -1786,7 +1816,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1804,7 +1834,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1852,7 +1882,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -1870,7 +1900,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -1920,7 +1950,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -1938,7 +1968,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2238,7 +2268,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2256,7 +2286,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2304,7 +2334,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2322,7 +2352,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2372,7 +2402,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2390,7 +2420,7 @@ spec:
                                 nullable: true
                                 properties:
                                   key:
-                                    description: Key in the data of the object.
+                                    description: Key of the value.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2474,6 +2504,12 @@ spec:
                         maxProperties: 32
                         type: object
                     type: object
+                  skip:
+                    description: Number of objects at the start of `order` that aren't selected, unless no other one matches. The recovery of a load also waits for these pods. Requires the order `Oldest`.
+                    maximum: 64.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
                 type: object
                 x-kubernetes-validations:
                 - message: count and percent must not be set together

@@ -1254,6 +1254,11 @@ spec:
                                 type: string
                               pauseLoads:
                                 type: boolean
+                              until:
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
                             required:
                             - duration
                             type: object
@@ -1596,6 +1601,11 @@ spec:
                           type: string
                         pauseLoads:
                           type: boolean
+                        until:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
                       required:
                       - duration
                       type: object
@@ -2366,7 +2376,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2384,7 +2394,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2423,7 +2433,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2441,7 +2451,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2463,7 +2473,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2481,7 +2491,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2526,7 +2536,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -2544,7 +2554,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -2582,7 +2592,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -2600,7 +2610,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -2695,7 +2705,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2713,7 +2723,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2829,7 +2839,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2847,7 +2857,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2886,7 +2896,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2904,7 +2914,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2926,7 +2936,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -2944,7 +2954,7 @@ spec:
                                       nullable: true
                                       properties:
                                         key:
-                                          description: Key in the data of the object.
+                                          description: Key of the value.
                                           maxLength: 253
                                           minLength: 1
                                           type: string
@@ -3007,7 +3017,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -3025,7 +3035,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -3108,7 +3118,7 @@ spec:
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
+                                              description: Key of the value.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -3126,7 +3136,7 @@ spec:
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
+                                              description: Key of the value.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -3197,7 +3207,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3215,7 +3225,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3412,7 +3422,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3430,7 +3440,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3490,7 +3500,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3508,7 +3518,7 @@ spec:
                               nullable: true
                               properties:
                                 key:
-                                  description: Key in the data of the object.
+                                  description: Key of the value.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3667,7 +3677,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3685,7 +3695,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3897,7 +3907,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3915,7 +3925,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -3959,7 +3969,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -3977,7 +3987,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -4051,7 +4061,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -4069,7 +4079,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -4615,7 +4625,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -4633,7 +4643,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -4677,7 +4687,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -4695,7 +4705,7 @@ spec:
                                     nullable: true
                                     properties:
                                       key:
-                                        description: Key in the data of the object.
+                                        description: Key of the value.
                                         maxLength: 253
                                         minLength: 1
                                         type: string
@@ -4740,7 +4750,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -4758,7 +4768,7 @@ spec:
                                   nullable: true
                                   properties:
                                     key:
-                                      description: Key in the data of the object.
+                                      description: Key of the value.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -5235,7 +5245,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5253,7 +5263,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5311,7 +5321,7 @@ spec:
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
+                                              description: Key of the value.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -5329,7 +5339,7 @@ spec:
                                           nullable: true
                                           properties:
                                             key:
-                                              description: Key in the data of the object.
+                                              description: Key of the value.
                                               maxLength: 253
                                               minLength: 1
                                               type: string
@@ -5414,7 +5424,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5432,7 +5442,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5652,7 +5662,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -5670,7 +5680,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -5709,7 +5719,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5727,7 +5737,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5749,7 +5759,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5767,7 +5777,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -5812,7 +5822,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5830,7 +5840,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -5868,7 +5878,7 @@ spec:
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
+                                                  description: Key of the value.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5886,7 +5896,7 @@ spec:
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
+                                                  description: Key of the value.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -5981,7 +5991,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -5999,7 +6009,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6115,7 +6125,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6133,7 +6143,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6172,7 +6182,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -6190,7 +6200,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -6212,7 +6222,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -6230,7 +6240,7 @@ spec:
                                                 nullable: true
                                                 properties:
                                                   key:
-                                                    description: Key in the data of the object.
+                                                    description: Key of the value.
                                                     maxLength: 253
                                                     minLength: 1
                                                     type: string
@@ -6293,7 +6303,7 @@ spec:
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
+                                                  description: Key of the value.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -6311,7 +6321,7 @@ spec:
                                               nullable: true
                                               properties:
                                                 key:
-                                                  description: Key in the data of the object.
+                                                  description: Key of the value.
                                                   maxLength: 253
                                                   minLength: 1
                                                   type: string
@@ -6394,7 +6404,7 @@ spec:
                                                     nullable: true
                                                     properties:
                                                       key:
-                                                        description: Key in the data of the object.
+                                                        description: Key of the value.
                                                         maxLength: 253
                                                         minLength: 1
                                                         type: string
@@ -6412,7 +6422,7 @@ spec:
                                                     nullable: true
                                                     properties:
                                                       key:
-                                                        description: Key in the data of the object.
+                                                        description: Key of the value.
                                                         maxLength: 253
                                                         minLength: 1
                                                         type: string
@@ -6483,7 +6493,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6501,7 +6511,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6697,7 +6707,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -6715,7 +6725,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -6774,7 +6784,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -6792,7 +6802,7 @@ spec:
                                         nullable: true
                                         properties:
                                           key:
-                                            description: Key in the data of the object.
+                                            description: Key of the value.
                                             maxLength: 253
                                             minLength: 1
                                             type: string
@@ -6946,7 +6956,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -6964,7 +6974,7 @@ spec:
                                             nullable: true
                                             properties:
                                               key:
-                                                description: Key in the data of the object.
+                                                description: Key of the value.
                                                 maxLength: 253
                                                 minLength: 1
                                                 type: string
@@ -7807,6 +7817,11 @@ spec:
                                       type: string
                                     pauseLoads:
                                       type: boolean
+                                    until:
+                                      maxLength: 4096
+                                      minLength: 1
+                                      nullable: true
+                                      type: string
                                   required:
                                   - duration
                                   type: object
@@ -8205,6 +8220,12 @@ spec:
                               pauseLoads:
                                 description: Whether the loads pause during the step, so that `podLeaks` monitors can find a container that spins. While a container stays busy, the step lasts up to a minute.
                                 type: boolean
+                              until:
+                                description: CEL condition that ends the wait earlier, such as `monitors.pods.suspects == 0`. It has the variables of `when`, and `elapsedSeconds` since the start of the cycle, the setup or the cleanup.
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
                             required:
                             - duration
                             type: object
@@ -9650,6 +9671,11 @@ spec:
                                 type: string
                               pauseLoads:
                                 type: boolean
+                              until:
+                                maxLength: 4096
+                                minLength: 1
+                                nullable: true
+                                type: string
                             required:
                             - duration
                             type: object
@@ -9992,6 +10018,11 @@ spec:
                           type: string
                         pauseLoads:
                           type: boolean
+                        until:
+                          maxLength: 4096
+                          minLength: 1
+                          nullable: true
+                          type: string
                       required:
                       - duration
                       type: object
@@ -10238,7 +10269,7 @@ spec:
                     nullable: true
                     type: string
                   duration:
-                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 12m.
+                    description: Duration of the test. A longer one finds slower leaks, and repeats the faults more often. From 1h, it also has long outages and an idle time. Defaults to about 9m.
                     maxLength: 32
                     nullable: true
                     type: string
@@ -10285,7 +10316,7 @@ spec:
                           description: Key of the Secret.
                           properties:
                             key:
-                              description: Key in the data of the object.
+                              description: Key of the value.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -10341,7 +10372,7 @@ spec:
                         description: Key of a ConfigMap that contains the script. The other keys become files next to it.
                         properties:
                           key:
-                            description: Key in the data of the object.
+                            description: Key of the value.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -10365,7 +10396,7 @@ spec:
                         description: Key of a ConfigMap that contains the script. The other keys become files next to it.
                         properties:
                           key:
-                            description: Key in the data of the object.
+                            description: Key of the value.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -10439,7 +10470,7 @@ spec:
                             nullable: true
                             properties:
                               key:
-                                description: Key in the data of the object.
+                                description: Key of the value.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -10457,7 +10488,7 @@ spec:
                             nullable: true
                             properties:
                               key:
-                                description: Key in the data of the object.
+                                description: Key of the value.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -10479,7 +10510,7 @@ spec:
                             nullable: true
                             properties:
                               key:
-                                description: Key in the data of the object.
+                                description: Key of the value.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -10497,7 +10528,7 @@ spec:
                             nullable: true
                             properties:
                               key:
-                                description: Key in the data of the object.
+                                description: Key of the value.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -10536,7 +10567,7 @@ spec:
                         nullable: true
                         properties:
                           key:
-                            description: Key in the data of the object.
+                            description: Key of the value.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -10634,7 +10665,7 @@ spec:
                     nullable: true
                     properties:
                       key:
-                        description: Key in the data of the object.
+                        description: Key of the value.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -11118,7 +11149,7 @@ spec:
                     nullable: true
                     type: string
                   duration:
-                    description: Time that the test takes for a healthy service.
+                    description: Time that the test takes for a healthy service with one dependency.
                     nullable: true
                     type: string
                   faults:
@@ -11250,6 +11281,11 @@ spec:
                       type: array
                     description: Settings of the workload that can explain failed requests, by the part of the test.
                     type: object
+                  timeline:
+                    description: Order and times of the parts of a long test, in words.
+                    items:
+                      type: string
+                    type: array
                   workloadRef:
                     description: Workload that is tested.
                     properties:

@@ -34,8 +34,8 @@ pub(crate) fn title(step: &str, experiment: &ExperimentResult) -> String {
 
 /// Returns whether the [`title`] of a fault needs a verb in the plural.
 pub(crate) const fn has_plural_title(kind: ExperimentKind) -> bool {
-    use ExperimentKind::{Abort, ConnectAndClose, DeadConnections, UnknownPaths};
-    matches!(kind, DeadConnections | Abort | ConnectAndClose | UnknownPaths)
+    use ExperimentKind::{Abort, ConnectAndClose, DeadConnections, IdleConnections, UnknownPaths};
+    matches!(kind, DeadConnections | IdleConnections | Abort | ConnectAndClose | UnknownPaths)
 }
 
 /// Returns the names of the pods that a fault has targeted, if its outputs have them.

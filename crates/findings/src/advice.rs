@@ -175,6 +175,9 @@ fn for_restart(cause: RestartCause, fault: Option<&Fault>, requests: Option<Requ
         (RestartCause::LivenessProbe, _) if let Some(fault) = has(ExperimentKind::DeadConnections) => {
             recovery_advice::add_timeout(&words::peers(fault), caller)
         }
+        (RestartCause::LivenessProbe, Some(peers)) if has(ExperimentKind::IdleConnections).is_some() => {
+            recovery_advice::keep_alive(&peers, caller)
+        }
         (RestartCause::LivenessProbe, Some(peers)) if requests == Some(RequestEffect::Hang) => format!(
             "use a tcpSocket probe, or serve the probe from a separate thread, because calls that wait for {peers} occupy all workers; also give these calls a short timeout"
         ),
@@ -332,6 +335,7 @@ pub(crate) fn for_residue(fault: &Fault, residue: &ResidueEvidence) -> Remedy {
             ExperimentKind::Stall
             | ExperimentKind::Reset
             | ExperimentKind::DeadConnections
+            | ExperimentKind::IdleConnections
             | ExperimentKind::Outage
             | ExperimentKind::Hang,
         ) => {

@@ -108,6 +108,7 @@ fn add_fault(all: &mut Vec<FaultResult>, record: &CycleRecord, phase: &PhaseReco
         result.hang = result.hang.or(effect.hang);
     }
     result.hung_connections = result.hung_connections.max(effect.hung_connections);
+    result.stale_requests = result.stale_requests.max(effect.stale_requests);
     result.mix_ups = MixUps::sum(result.mix_ups.iter().chain(&effect.mix_ups));
     if effect.shortfall.is_some() {
         (result.shortfalls, result.shortfall) = (result.shortfalls.saturating_add(1), cut(&effect.shortfall));

@@ -29,7 +29,7 @@ pub(crate) fn find(fault: Option<&Fault>, state: Option<&PodState>, caller: Call
         (PodStateKind::Flooded, _) => format!(
             "keep an empty cache from overloading {dependency}: let one request load each key, and store its result even if that request has timed out"
         ),
-        (_, Some(ExperimentKind::Crash)) => for_fault(fault, caller),
+        (_, Some(ExperimentKind::Crash | ExperimentKind::IdleConnections)) => for_fault(fault, caller),
         (PodStateKind::Stopped, _) => SUBSCRIBE_AGAIN.into(),
         (_, Some(ExperimentKind::Burst)) if *connections > Some(1) => format!(
             "don't let a request wait for a second connection to {dependency} while it holds the first one, and limit each wait for the pool"
@@ -63,8 +63,7 @@ pub(crate) fn describe(PodState { kind, dependency, connections }: &PodState) ->
 
 /// Returns the fix for calls that wait without a timeout.
 pub(crate) fn add_timeout(dependency: &str, caller: Caller) -> String {
-    let is_postgres = dependency.split([',', ' ']).any(|name| name.ends_with(":5432") || name == "5432");
-    let setting = match (caller.runtime, is_postgres) {
+    let setting = match (caller.runtime, is_postgres(dependency)) {
         (Some(Runtime::Go), _) => ", as with a deadline in the context of each call",
         (Some(Runtime::Jvm), true) => ", as with socketTimeout of JDBC",
         (Some(Runtime::Node | Runtime::Bun | Runtime::Deno), true) => ", as with query_timeout of node-postgres",
@@ -83,11 +82,30 @@ pub(crate) fn add_timeout(dependency: &str, caller: Caller) -> String {
     format!("let the drivers for {dependency} close a connection that doesn't respond: set {timeouts}{setting}")
 }
 
+/// Returns the fix for a pool whose connections die while they are idle.
+pub(crate) fn keep_alive(dependency: &str, caller: Caller) -> String {
+    let setting = match (caller.runtime, is_postgres(dependency)) {
+        (Some(Runtime::Go), true) => ", as with SetConnMaxIdleTime of database/sql",
+        (Some(Runtime::Jvm), true) => ", as with keepaliveTime of HikariCP",
+        (Some(Runtime::Node | Runtime::Bun | Runtime::Deno), true) => ", as with idleTimeoutMillis of node-postgres",
+        (Some(Runtime::Other), true) => ", as with keepalives_idle of libpq",
+        _ => "",
+    };
+    format!(
+        "let the pool for {dependency} close each connection that has been idle for 3 minutes, or send TCP keep-alives that often{setting}"
+    )
+}
+
+fn is_postgres(dependency: &str) -> bool {
+    dependency.split([',', ' ']).any(|name| name.ends_with(":5432") || name == "5432")
+}
+
 fn for_fault(fault: Option<&Fault>, caller: Caller) -> String {
     use ExperimentKind as Kind;
     let peers = fault.map_or_default(words::peers);
     match fault.and_then(|fault| fault.behavior) {
         Some(Kind::DeadConnections) => add_timeout(&peers, caller),
+        Some(Kind::IdleConnections) => keep_alive(&peers, caller),
         Some(Kind::Stall | Kind::Hang) => {
             format!("give each call to {peers} a deadline, and return its connection to the pool when it fails")
         }

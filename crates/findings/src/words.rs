@@ -82,6 +82,7 @@ pub fn title(fault: &Fault) -> String {
         Some(ExperimentKind::Stall | ExperimentKind::Hang) => format!("a stall of {peers}"),
         Some(ExperimentKind::Reset) => format!("a reset of the connections to {peers}"),
         Some(ExperimentKind::DeadConnections) => format!("dead connections to {peers}"),
+        Some(ExperimentKind::IdleConnections) => format!("idle connections to {peers} that died"),
         Some(ExperimentKind::Outage) => format!("an outage of {peers}"),
         Some(ExperimentKind::Crash) if fault.peers.is_some() => format!("a start during an outage of {peers}"),
         Some(ExperimentKind::Crash) => "a crash".into(),

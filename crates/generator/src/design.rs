@@ -29,6 +29,8 @@ const RATE_PER_REPLICA: u32 = 50;
 const CONNECTIONS_PER_REPLICA: u32 = 5;
 /// Default rate for the Service of another workload, which the test doesn't examine.
 const INDIRECT_RATE: u32 = 10;
+/// Factor by which the load of a long test falls.
+const LOW_RATE_DIVISOR: u32 = 4;
 /// Number of requests per second that one worker sends over connections that it keeps.
 const RATE_PER_WORKER: u32 = 2_000;
 /// Number of replicas beyond which the default rate doesn't grow.
@@ -88,55 +90,24 @@ impl<'a> Design<'a> {
         let release = options.new_image.as_ref().map(|image| Release::new(workload, image)).transpose();
         let release = release.map_err(|problem| Refusal::invalid(TestOption::NewImage, problem))?;
         let selection = Selection::new(&options.faults, release.is_some());
-        let mut faults = fault_choice::choose(&selection, workload, traffic.as_ref())?;
+        let mut faults = fault_choice::choose(&selection, workload, traffic.as_ref(), options)?;
         if let Some(duration) = options.duration
             && traffic.is_err()
             && workload.script.is_none()
             && options.faults.is_empty()
         {
-            fault_choice::fit_into_duration(&mut faults, workload, duration);
+            fault_choice::fit_into_duration(&mut faults, duration);
         }
-        let mut times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
+        let times = Timetable::new(options.duration, &faults, release.is_some()).map_err(|minimum| {
             let cause = if faults.repeated.is_empty() { "" } else { " for these faults" };
             Refusal::invalid(TestOption::Duration, format!("must be at least {minimum}{cause}"))
         })?;
-        if faults.outage.is_some() {
-            let seconds = fault_choice::outage_seconds(workload);
-            if options.duration.is_some() {
-                times.fit_outages(seconds, &faults, release.is_some());
-            } else {
-                times.append_outages(seconds);
-            }
-        }
-        times.add_late_faults(&faults);
-        let mut design = Self { workload, options, setting, name, rate, traffic, release, selection, faults, times };
-        design.check_outages()?;
+        let design = Self { workload, options, setting, name, rate, traffic, release, selection, faults, times };
         if setting.author.has_test() {
             design.check_main_parts()?;
         }
         design.check_start()?;
         Ok(design)
-    }
-
-    /// Refuses a test whose duration has no room for an outage. A manifest leaves them out.
-    fn check_outages(&mut self) -> Result<(), Refusal> {
-        let Some(outage) = self.faults.outage.filter(|_| self.times.outages.count == 0) else { return Ok(()) };
-        let minimum = self.times.minimum_with_outage(self.times.outages.seconds, &self.faults, self.release.is_some());
-        let (reason, fix) = (
-            advice!["the ", TestOption::Duration, " has no room for it"],
-            advice!["use ", TestOption::Duration.set(minimum), " or more"],
-        );
-        if self.setting.author.has_test() {
-            return Err(Refusal::RuledOut {
-                part: "the outage of each dependency",
-                reason,
-                fix,
-                without: self.selection.without(outage.name()).option(),
-            });
-        }
-        self.faults.outage = None;
-        self.faults.omitted.push(Omission::new("the fault outage", Cause::Limit, reason, fix));
-        Ok(())
     }
 
     /// Refuses a test that a policy keeps from sending its load or from injecting the network faults, or none of whose faults can run.
@@ -288,6 +259,17 @@ impl<'a> Design<'a> {
         self.workload.replicas().min(self.workload.max_targets).min(MAX_TARGETS)
     }
 
+    /// Returns the number of pods that get the repeated faults of the network.
+    pub(crate) fn network_targets(&self) -> u64 {
+        self.max_targets().min(self.workload.replicas() - u64::from(self.faults.spares_pod))
+    }
+
+    /// Returns the rate to which the load of a long test falls in each rest. A script has its own rate.
+    pub(crate) fn low_rate(&self) -> Option<u32> {
+        let varies = self.times.is_long && self.traffic.is_ok() && self.workload.script.is_none();
+        Some(self.rate.div_ceil(LOW_RATE_DIVISOR)).filter(|low| varies && *low < self.rate)
+    }
+
     /// Returns whether the workload can get new pods.
     pub(crate) fn creates_pods(&self) -> bool {
         self.faults.replaces_pods() || self.repairs() || self.release.is_some()
@@ -295,7 +277,7 @@ impl<'a> Design<'a> {
 
     /// Returns whether pods that don't recover from a fault are replaced.
     pub(crate) fn repairs(&self) -> bool {
-        (!self.faults.repeated.is_empty() || self.faults.late().next().is_some()) && self.unagreed_image().is_none()
+        self.faults.can_break_requests() && self.unagreed_image().is_none()
     }
 
     /// Returns an image of which new pods could get another build, unless the user has agreed to that.
@@ -433,6 +415,11 @@ impl<'a> Design<'a> {
         let requests =
             self.traffic.as_ref().ok().filter(|_| self.workload.script.is_none()).and_then(Traffic::http_requests);
         requests.is_some_and(|requests| requests.all.iter().any(|request| request.method.is_none()))
+    }
+
+    /// Returns whether responses can stay empty after a fault, or writes can be missing.
+    pub(crate) fn can_miss_data(&self) -> bool {
+        self.checks_responses() && !self.faults.network().is_empty() || self.writes().is_some()
     }
 
     pub(crate) fn is_headless(&self) -> bool {

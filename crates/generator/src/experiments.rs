@@ -1,9 +1,13 @@
 //! The table of the experiments of a test. Each has a fault and its requirements, and the load is the sign of health of all.
 
 use soak_api::{
+    Duration,
     findings::ExperimentKind,
     spec::fault::{ClientBehavior, ConnectionFault},
 };
+
+/// Duration of a stall or a reset.
+pub(crate) const BREAK_TIME: Duration = Duration::from_secs(15);
 
 /// Experiment of a generated soak.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,25 +44,25 @@ pub(crate) enum Need {
 }
 
 /// All experiments, in the order of their steps in their phases. The burst is the first fault of clients, so that the others find the pools full.
-pub(crate) static EXPERIMENTS: [Experiment; 12] = [
+pub(crate) static EXPERIMENTS: [Experiment; 13] = [
     Experiment {
         kind: ExperimentKind::Stall,
         description: "The servers that the pods call don't respond, as when a database is overloaded.",
-        seconds: 28,
+        seconds: 30,
         needs: Need::Network,
         fault: Fault::Connections(ConnectionFault::Stall),
     },
     Experiment {
         kind: ExperimentKind::Reset,
         description: "These servers reset all connections and refuse new ones, as during their restart.",
-        seconds: 28,
+        seconds: 30,
         needs: Need::Network,
         fault: Fault::Connections(ConnectionFault::Reset),
     },
     Experiment {
         kind: ExperimentKind::DeadConnections,
         description: "Open connections go silent while new ones work, as after a failover.",
-        seconds: 16,
+        seconds: 25,
         needs: Need::Network,
         fault: Fault::Connections(ConnectionFault::Dead),
     },
@@ -70,37 +74,44 @@ pub(crate) static EXPERIMENTS: [Experiment; 12] = [
         fault: Fault::Connections(ConnectionFault::Reset),
     },
     Experiment {
+        kind: ExperimentKind::IdleConnections,
+        description: "The load pauses, and connections without any packet die silently, as behind a NAT gateway. Then no request may fail.",
+        seconds: 0,
+        needs: Need::Network,
+        fault: Fault::Connections(ConnectionFault::Dead),
+    },
+    Experiment {
         kind: ExperimentKind::Burst,
         description: "Each pod gets 100 requests at once, as from retries after an outage.",
-        seconds: 12,
+        seconds: 15,
         needs: Need::SafeRequest,
         fault: Fault::Clients(ClientBehavior::Burst),
     },
     Experiment {
         kind: ExperimentKind::Abort,
         description: "300 clients of each pod leave before they have their response.",
-        seconds: 16,
+        seconds: 20,
         needs: Need::SafeRequest,
         fault: Fault::Clients(ClientBehavior::Abort),
     },
     Experiment {
         kind: ExperimentKind::ConnectAndClose,
         description: "300 clients of each pod connect and close without a byte, as TCP probes do.",
-        seconds: 14,
+        seconds: 15,
         needs: Need::Port,
         fault: Fault::Clients(ClientBehavior::ConnectAndClose),
     },
     Experiment {
         kind: ExperimentKind::UnknownPaths,
         description: "Each pod gets 500 requests for paths that don't exist, as from a crawler.",
-        seconds: 16,
+        seconds: 20,
         needs: Need::Http,
         fault: Fault::Clients(ClientBehavior::UnknownPaths),
     },
     Experiment {
         kind: ExperimentKind::Crash,
         description: "Kills the container of one pod, as the kernel does when the memory is full. The container restarts in its pod.",
-        seconds: 65,
+        seconds: 55,
         needs: Need::Helper,
         fault: Fault::OfPods,
     },

@@ -1,25 +1,27 @@
 //! Leaves out the faults that a disruption budget or the duration rules out, unless the user has asked for them.
 
 use crate::{
-    Refusal, Workload,
+    Refusal, TestOptions, Workload,
     faults::{self, Cause, Faults, Omission},
     selection::Selection,
-    timetable::Timetable,
+    timetable::{self, Timetable},
     traffic::{NoLoad, Traffic},
 };
 use soak_api::{Duration, advice, advice::TestOption, findings::ExperimentKind};
-
-/// Limits for the duration of the outage of one dependency, in seconds.
-const MIN_OUTAGE_SECONDS: u64 = 30;
-const MAX_OUTAGE_SECONDS: u64 = 60;
 
 /// Returns the experiments that are possible. No drain could delete a pod against its budget, so a kill needs its name then.
 pub(crate) fn choose(
     selection: &Selection,
     workload: &Workload,
     traffic: Result<&Traffic, &NoLoad>,
+    options: &TestOptions,
 ) -> Result<Faults, Refusal> {
-    let mut faults = Faults::new(&selection.resolve()?, workload, traffic);
+    let (mut experiments, is_release) = (selection.resolve()?, options.new_image.is_some());
+    // The idle time takes minutes, so a short test needs its name too.
+    if !timetable::is_long(options.duration, is_release) && !selection.names(ExperimentKind::IdleConnections) {
+        experiments.retain(|experiment| experiment.kind != ExperimentKind::IdleConnections);
+    }
+    let mut faults = Faults::new(&experiments, workload, traffic, is_release);
     if let Some(obstacle) = workload.eviction_obstacle()
         && faults.kill.take_if(|kill| !selection.names(kill.kind)).is_some()
     {
@@ -36,23 +38,10 @@ pub(crate) fn choose(
     Ok(faults)
 }
 
-/// Returns the duration of the outage of one dependency, in which the probes must be able to react.
-pub(crate) fn outage_seconds(workload: &Workload) -> u64 {
-    workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS)
-}
-
 /// Leaves out the network faults if a duration is too short for them. Without a load, they are only a smaller part of the test.
-pub(crate) fn fit_into_duration(faults: &mut Faults, workload: &Workload, duration: Duration) {
-    if faults.network().is_empty() {
-        return;
-    }
-    let mut minimum = Duration::from_secs(Timetable::minimum(faults, false));
-    if let Ok(times) = Timetable::new(Some(minimum), faults, false)
-        && faults.outage.is_some()
-    {
-        minimum = times.minimum_with_outage(outage_seconds(workload), faults, false);
-    }
-    if duration < minimum {
+pub(crate) fn fit_into_duration(faults: &mut Faults, duration: Duration) {
+    let minimum = Duration::from_secs(Timetable::minimum(faults, false));
+    if duration < minimum && !faults.network().is_empty() {
         faults.repeated.retain(|fault| !fault.kind.is_of_network());
         faults.outage = None;
         let reason = advice!["the ", TestOption::Duration, " has no room for them"];

@@ -2,11 +2,11 @@
 
 use crate::{
     NetworkMode, Workload,
-    experiments::{Experiment, Need, REPLACE_DEPENDENCY, names},
+    experiments::{BREAK_TIME, Experiment, Need, REPLACE_DEPENDENCY, names},
     traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
-    advice,
+    Duration, advice,
     advice::{Advice, Author, TestOption},
     findings::{ExperimentGroup, ExperimentKind},
     status::test_plan::LeftOut,
@@ -15,11 +15,15 @@ use soak_api::{
 pub(crate) const NETWORK_FAULTS: &str = "the network faults";
 pub(crate) const CRASH: &str = "the crash";
 const OUTSIDE_OF_MESH: &str = "test a copy of the workload outside of the mesh";
+const IDLE_TIME: &str = "the idle time";
 const CLIENT_FAULTS: &str = "the faults of clients";
 pub(crate) const ENABLE_HELPERS: &str = "ask an administrator to install the operator with the chart values nodeHelper.enabled and rbac.testAccounts, and to admit its privileged helpers";
 
-/// Number of the short stalls of a soak with writes.
-const SHORT_STALLS: u64 = 3;
+/// Short stalls of a test with writes. A long one outlasts most retries, which then can't store a write twice.
+const SHORT_STALLS: [Duration; 3] = [Duration::from_secs(3); 3];
+/// Limits for the duration of the outage of one dependency in a short test, in seconds.
+const MIN_OUTAGE_SECONDS: u64 = 30;
+const MAX_OUTAGE_SECONDS: u64 = 60;
 
 /// Part that a soak leaves out.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,18 +137,27 @@ fn find_obstacle(experiment: &Experiment, workload: &Workload, traffic: Result<&
 
 /// Experiments of a soak.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about the workload")]
 pub(crate) struct Faults {
     /// Those of each cycle. The others replace pods, so they come once, at the end.
     pub(crate) repeated: Vec<&'static Experiment>,
-    /// Outage of each dependency, which only the first cycle has.
+    /// Outage of each dependency, and its duration in a short test, in which the probes must be able to react.
     pub(crate) outage: Option<&'static Experiment>,
+    pub(crate) outage_seconds: u64,
+    pub(crate) idle: Option<&'static Experiment>,
     pub(crate) replace_dependency: Option<&'static Experiment>,
     pub(crate) crash: Option<&'static Experiment>,
     pub(crate) restart: Option<&'static Experiment>,
     pub(crate) kill: Option<&'static Experiment>,
     pub(crate) lifecycle: Option<&'static Experiment>,
-    /// Number of short stalls after the long one. A long one outlasts most retries, which then can't store a write twice.
-    pub(crate) short_stalls: u64,
+    /// Durations of the additional stalls of all pods in a test with writes.
+    pub(crate) write_stalls: Vec<Duration>,
+    /// Whether the pods themselves respond to a load.
+    pub(crate) has_direct_load: bool,
+    /// Whether the repeated faults of the network leave the oldest pod out.
+    pub(crate) spares_pod: bool,
+    /// Whether each fault of the network leaves a container in the spec of its pods.
+    pub(crate) uses_containers: bool,
     /// Whether a service mesh hides which dependency a connection leads to.
     is_in_mesh: bool,
     /// Selected ones that the soak can't have, and what the others can't show.
@@ -157,9 +170,15 @@ impl Faults {
         selection: &[&'static Experiment],
         workload: &Workload,
         traffic: Result<&Traffic, &NoLoad>,
+        is_release: bool,
     ) -> Self {
-        let mut faults =
-            Self { replace_dependency: workload.dependency.as_ref().map(|_| &REPLACE_DEPENDENCY), ..Self::default() };
+        let mut faults = Self {
+            replace_dependency: workload.dependency.as_ref().map(|_| &REPLACE_DEPENDENCY),
+            outage_seconds: workload.probe_seconds().clamp(MIN_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS),
+            has_direct_load: traffic.map_or(workload.script.is_some(), |traffic| !traffic.is_indirect),
+            uses_containers: matches!(workload.network_mode, NetworkMode::EphemeralContainer),
+            ..Self::default()
+        };
         let mut obstacles: Vec<(Omission, Vec<&Experiment>)> = Vec::new();
         for &experiment in selection {
             let Some(obstacle) = find_obstacle(experiment, workload, traffic) else {
@@ -171,7 +190,11 @@ impl Faults {
                 None => obstacles.push((obstacle, vec![experiment])),
             }
         }
+        // The connections of a script and the jobs of a queue would move to the healthy pod, and hide a broken one.
+        let reaches_each_pod = faults.has_direct_load && workload.script.is_none();
+        faults.spares_pod = reaches_each_pod && workload.replicas() > 1 && !is_release && !faults.network().is_empty();
         faults.is_in_mesh = workload.proxy.is_some();
+        faults.check_idle_time();
         if let Some(proxy) = &workload.proxy
             && !faults.network().is_empty()
         {
@@ -187,7 +210,8 @@ impl Faults {
         if traffic.is_ok_and(|traffic| traffic.writes().is_some())
             && faults.repeated.iter().any(|it| it.kind == ExperimentKind::Stall)
         {
-            faults.short_stalls = SHORT_STALLS;
+            // Only a write on an open connection can be stored twice, which is rare, so the oldest pod needs its long stall too.
+            faults.write_stalls = faults.spares_pod.then_some(BREAK_TIME).into_iter().chain(SHORT_STALLS).collect();
         }
         for (mut obstacle, group) in obstacles {
             if obstacle.part.is_empty() {
@@ -215,10 +239,25 @@ impl Faults {
         faults
     }
 
+    /// Leaves out the idle time if no request would meet a dead connection of the application after it.
+    fn check_idle_time(&mut self) {
+        if self.has_direct_load && self.scout().is_some() || self.idle.take().is_none() {
+            return;
+        }
+        if !self.has_direct_load {
+            let fix = "test the service that takes the requests";
+            self.omitted.push(Omission::new(IDLE_TIME, Cause::Workload, "the pods get no requests", fix));
+        } else if self.is_in_mesh {
+            let reason = "the connections are those of a proxy";
+            self.omitted.push(Omission::new(IDLE_TIME, Cause::Limit, reason, OUTSIDE_OF_MESH));
+        }
+    }
+
     fn add(&mut self, experiment: &'static Experiment) {
         use ExperimentKind as Kind;
         match experiment.kind {
             Kind::Outage => self.outage = Some(experiment),
+            Kind::IdleConnections => self.idle = Some(experiment),
             Kind::Crash => self.crash = Some(experiment),
             Kind::ReplaceDependency => self.replace_dependency = Some(experiment),
             Kind::Restart => self.restart = Some(experiment),
@@ -252,6 +291,11 @@ impl Faults {
         self.replace_dependency.into_iter().chain(self.crash)
     }
 
+    /// Returns whether the test has a fault during which requests may fail.
+    pub(crate) fn can_break_requests(&self) -> bool {
+        !self.repeated.is_empty() || self.late().next().is_some()
+    }
+
     pub(crate) const fn replaces_pods(&self) -> bool {
         self.restart.is_some() || self.kill.is_some()
     }
@@ -270,6 +314,7 @@ impl Faults {
             .into_iter()
             .chain(self.network())
             .chain(self.outage)
+            .chain(self.idle)
             .chain(self.late())
             .chain(self.restart)
             .chain(self.kill)

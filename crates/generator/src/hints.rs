@@ -3,12 +3,13 @@
 use crate::{
     Design, container,
     design::MAX_LOGGED_REPLICAS,
-    experiments,
+    experiments, fault_choice,
     openapi::Exclusion,
     options::OptionsExt,
     release::Release,
     slips::give_values,
-    timetable::{IDLE_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS, Outages, Timetable},
+    spec::outages::{IDLE_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS},
+    timetable::{LONG_OUTAGE_SECONDS, Outages, Timetable},
     traffic::{NoLoad, Request, Traffic},
     weaknesses, writes,
     yaml::on_one_line,
@@ -18,7 +19,7 @@ use soak_api::{
     advice::{Advice, TestOption},
     gitops::Tool,
     records::digest,
-    spec::test::{WorkloadKind, WorkloadRef},
+    spec::test::{TestOptions, WorkloadKind, WorkloadRef},
     status::test_plan::{LeftOut, LongerTest, PartKind, PlannedPart, TestPlan},
     text,
 };
@@ -53,6 +54,10 @@ pub fn describe_plan(plan: &TestPlan) -> Vec<String> {
         }
     }
     lines.extend(plan.actions.iter().map(|action| format!("  - {action}")));
+    if !plan.timeline.is_empty() {
+        lines.push("Its timeline:".into());
+        lines.extend(plan.timeline.iter().map(|line| format!("  {line}")));
+    }
     lines.iter().map(|line| on_one_line(line)).collect()
 }
 
@@ -71,6 +76,9 @@ struct Consent<'a> {
     changes: [bool; 5],
     #[serde(skip_serializing_if = "Option::is_none")]
     replaced_dependency: Option<String>,
+    /// Idle time and number of restarts of a long test.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    long: Option<[u64; 2]>,
 }
 
 impl Design<'_> {
@@ -97,6 +105,7 @@ impl Design<'_> {
                 self.repairs(),
             ],
             replaced_dependency: self.options.replace_dependency.as_ref().map(ToString::to_string),
+            long: self.times.is_long.then_some([self.times.idle_seconds, self.times.restarts]),
         };
         digest(&serde_json::json!(consent).to_string())
     }
@@ -135,7 +144,7 @@ impl Design<'_> {
             rate: (!requests.is_empty()).then_some(self.rate),
             faults: self.faults.in_order().iter().map(|fault| fault.name().into()).collect(),
             duration: Some(Duration::from_secs(self.times.total_seconds)),
-
+            timeline: self.timeline(),
             rounds: self.times.cycles.try_into().ok(),
             longer: self.longer_test(),
             actions: self.actions(),
@@ -171,8 +180,10 @@ impl Design<'_> {
         let seconds =
             [1, 8, 72].map(|hours| hours * 3_600).into_iter().find(|it| *it >= 4 * self.times.total_seconds)?;
         let duration = Duration::from_secs(seconds);
-        let longer = Timetable::new(Some(duration), &self.faults, self.release.is_some()).ok()?;
-        let factor = longer.unbroken_seconds() as f64 / self.times.unbroken_seconds() as f64;
+        let options = TestOptions { duration: Some(duration), ..self.options.clone() };
+        let faults = fault_choice::choose(&self.selection, self.workload, self.traffic.as_ref(), &options).ok()?;
+        let longer = Timetable::new(Some(duration), &faults, self.release.is_some()).ok()?;
+        let factor = longer.unbroken_seconds as f64 / self.times.unbroken_seconds as f64;
         Some(LongerTest { duration, factor: factor.floor() })
     }
 
@@ -315,6 +326,19 @@ impl Design<'_> {
         lines
     }
 
+    fn describe_repeated_faults(&self) -> Vec<String> {
+        let (clients, network) = (self.faults.clients(), self.faults.network());
+        let groups = if self.network_targets() == self.max_targets() {
+            vec![([clients, network].concat(), self.max_targets())]
+        } else {
+            vec![(clients, self.max_targets()), (network, self.network_targets())]
+        };
+        let describe = |(faults, pods): (Vec<_>, u64)| {
+            format!("injects the faults {} into {}", experiments::names(&faults), words::counted(pods, "pod"))
+        };
+        groups.into_iter().filter(|(faults, _)| !faults.is_empty()).map(describe).collect()
+    }
+
     /// Says all that a test does to the workload, besides its requests.
     fn actions(&self) -> Vec<String> {
         let Self { workload, faults, .. } = self;
@@ -338,15 +362,23 @@ impl Design<'_> {
         if self.keeps_connections_idle() {
             actions.push("leaves two connections to each pod idle for a minute".into());
         }
-        if !faults.repeated.is_empty() {
-            let names = experiments::names(&[faults.clients(), faults.network()].concat());
-            actions.push(format!("injects the faults {names} into {}", words::counted(self.max_targets(), "pod")));
-            if faults.outage.is_some() {
-                let Outages { count, seconds } = self.times.outages;
-                actions
-                    .push(format!("cuts the pods off from each of up to {count} dependencies alone, for {seconds} s, {IDLE_OUTAGE_SECONDS} s if it is idle, and up to {MAX_OUTAGE_SECONDS} s while the memory grows"));
-                actions.push("lets each of them hang alone if the requests do without it".into());
-            }
+        actions.extend(self.describe_repeated_faults());
+        if faults.outage.is_some() {
+            let Outages { count, seconds } = self.times.outages;
+            let time = if self.times.is_long {
+                format!("up to {} minutes", LONG_OUTAGE_SECONDS / 60)
+            } else {
+                format!(
+                    "{seconds} s, {IDLE_OUTAGE_SECONDS} s if it is idle, and up to {MAX_OUTAGE_SECONDS} s while the memory grows"
+                )
+            };
+            actions.push(format!("cuts the pods off from each of up to {count} dependencies alone, for {time}"));
+            actions.push("lets each of them hang alone if the requests do without it".into());
+        }
+        if faults.idle.is_some() {
+            let minutes = self.times.idle_seconds / 60;
+            actions
+                .push(format!("pauses the load for {minutes} minutes, and lets the idle connections of the pods die"));
         }
         if let Some(dependency) = &workload.dependency {
             let pods = words::counted(dependency.replicas(), "pod");
@@ -367,7 +399,8 @@ impl Design<'_> {
         }
         if faults.restart.is_some() {
             let pools = if faults.refill().is_some() { ", right after another burst" } else { "" };
-            actions.push(format!("restarts all pods{pools}"));
+            let times = if self.times.restarts > 1 { format!(" {} times", self.times.restarts) } else { String::new() };
+            actions.push(format!("restarts all pods{times}{pools}"));
         }
         if faults.kill.is_some() {
             actions.push(match workload.killed_pods() {

@@ -31,6 +31,7 @@ mod spec;
 #[cfg(test)]
 mod tests;
 pub mod text_file;
+mod timeline;
 mod timetable;
 mod traffic;
 mod weaknesses;

@@ -44,12 +44,9 @@ impl Design<'_> {
             PartKind::FreshPods | PartKind::Rollout | PartKind::Rollback => self.shortest(&[], 0),
             // A crash or a leak can need all of that time.
             PartKind::Steady | PartKind::Leaks if self.release.is_none() => {
-                self.shortest(&[], self.times.unbroken_seconds() + DISRUPTION_SECONDS)
+                self.shortest(&[], self.times.unbroken_seconds + DISRUPTION_SECONDS)
             }
-            PartKind::Experiment(Outage) if self.times.outages.count <= crate::timetable::FEW_OUTAGES => {
-                Selection::of(&[Outage]).option()
-            }
-            PartKind::Experiment(Outage) => self.with_own_duration(&Selection::of(&[Outage])),
+            PartKind::Experiment(Outage) if self.times.is_long => self.with_own_duration(&Selection::of(&[Outage])),
             PartKind::Experiment(Lifecycle) if self.faults.restart.is_some() => self.shortest(&[Restart, Lifecycle], 0),
             PartKind::Experiment(Lifecycle) => {
                 self.shortest(&Vec::from_iter(self.faults.kill.map(|it| it.kind).into_iter().chain([Lifecycle])), 0)
@@ -76,8 +73,9 @@ impl Design<'_> {
     /// Returns the options for some experiments in their shortest time, or in a longer one.
     fn shortest(&self, kinds: &[ExperimentKind], seconds: u64) -> Advice {
         let selection = Selection::of(kinds);
-        let faults = Faults::new(&selection.resolve().unwrap_or_default(), self.workload, self.traffic.as_ref());
-        let seconds = Timetable::minimum(&faults, self.release.is_some()).max(seconds).next_multiple_of(60);
+        let (experiments, is_release) = (selection.resolve().unwrap_or_default(), self.release.is_some());
+        let faults = Faults::new(&experiments, self.workload, self.traffic.as_ref(), is_release);
+        let seconds = Timetable::minimum(&faults, is_release).max(seconds).next_multiple_of(60);
         Advice::join([selection.option(), TestOption::Duration.set(Duration::from_secs(seconds))], " ")
     }
 

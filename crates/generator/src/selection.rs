@@ -112,11 +112,14 @@ impl Selection {
         let is_excluded = |name: &str| self.0.iter().any(|item| item.strip_prefix('-') == Some(name));
         let crash_needs_scout =
             self.names(ExperimentKind::Crash) && !is_excluded(NETWORK) && !is_excluded(ExperimentKind::Reset.name());
-        if lacks_scout && (has(ExperimentKind::Outage) || has(ExperimentKind::Crash) && crash_needs_scout) {
+        let is_idle_named = self.names(ExperimentKind::IdleConnections) && has(ExperimentKind::IdleConnections);
+        if lacks_scout
+            && (has(ExperimentKind::Outage) || is_idle_named || has(ExperimentKind::Crash) && crash_needs_scout)
+        {
             if is_excluded(ExperimentKind::Reset.name()) {
-                let without = self.without(ExperimentKind::Outage.name()).option();
-                let problem =
-                    advice!["outage needs stall or reset, which find the dependencies; add one, or use ", without];
+                let name = if is_idle_named { ExperimentKind::IdleConnections } else { ExperimentKind::Outage }.name();
+                let start = format!("{name} needs stall or reset, which find the dependencies; add one, or use ");
+                let problem = advice![start, self.without(name).option()];
                 return Err(Refusal::invalid(TestOption::Faults, problem));
             }
             kinds.push(ExperimentKind::Reset);

@@ -12,6 +12,7 @@ mod outages;
 mod queue_workers;
 mod rollouts;
 mod snapshots;
+mod timetable;
 mod writes;
 
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
@@ -167,7 +168,7 @@ fn soak_follows_service_probe_limit_and_budget() {
         [&spec["criteria"]["checks"][1]["window"], &spec["monitors"][1]["podLeaks"]["container"]],
         ["1m", "web"]
     );
-    assert_eq!(spec["phases"][0]["steps"][0]["sleep"]["duration"], "7h59m15s");
+    assert_eq!(spec["phases"][0]["steps"][0]["sleep"]["duration"], "7h58m35s");
     assert_eq!((&spec["duration"], &spec["evidence"]["redact"][0]["secretName"]), (&json!("8h"), &json!("db")));
 }
 
@@ -188,22 +189,21 @@ fn steps(run: &Value) -> Vec<String> {
 fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
-                    rest/rest network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect \
-                    outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 outages/reconnect \
-                    calm/calm calm/no-requests crash/crash crash/cut crash/crash-in-outage crash/reconnect fill-pools/fill-pools \
+                    network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect rest/rest \
+                    outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 \
+                    calm/calm calm/no-requests crash/crash crash/cut crash/crash-in-outage fill-pools/fill-pools reconnect/reconnect \
                     restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
     let conditions: Vec<&Value> = spec["phases"].as_array().unwrap().iter().map(|phase| &phase["when"]).collect();
     let (first, last) = ("cycle.number == 1", "cycle.number == 2");
-    let outages =
-        format!("{first} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
-    let refill = format!("{last} && steps.burst.state == 'Succeeded'");
-    assert_eq!(json!(conditions), json!([first, null, first, null, outages, last, last, refill, last, last]));
+    let outages = format!("{last} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
+    let [refill, reconnect] = ["==", "!="].map(|is| format!("{last} && steps.burst.state {is} 'Succeeded'"));
+    assert_eq!(json!(conditions), json!([first, null, null, null, outages, last, last, refill, reconnect, last, last]));
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
         assert_eq!(
             filtered["outside"],
-            json!({"phases": ["client-faults", "network-faults", "outages", "crash", "fill-pools"]})
+            json!({"phases": ["client-faults", "network-faults", "outages", "calm", "crash", "fill-pools", "reconnect"]})
         );
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
@@ -270,34 +270,12 @@ fn list_selects_faults() {
     let steps = |list| steps(&generate(&shop(), &with_faults(list, None)).0).join(" ");
     assert_eq!(
         steps("abort,dead-connections,-abort"),
-        "serve/serve network-faults/dead-connections network-faults/reconnect calm/calm calm/no-requests"
+        "serve/serve network-faults/dead-connections network-faults/reconnect rest/rest calm/calm calm/no-requests reconnect/reconnect"
     );
     assert_eq!(steps("kill"), "serve/serve kill/kill kill/settle");
     assert!(!steps("all, -burst").contains("burst") && steps("all,-kill").ends_with("old-pods-stop"));
     assert!(refusal(&shop(), &with_faults("stal", None)).contains("one of stall, reset"));
     assert!(refusal(&shop(), &with_faults("-burst", None)).contains("all,-burst"));
-}
-
-#[test]
-fn longer_duration_gives_more_cycles_within_limit_of_containers() {
-    for (faults, expected) in [("all,-outage", [1, 2, 7, 11]), ("all", [1, 1, 6, 6])] {
-        let cycles = |duration| generate(&shop(), &with_faults(faults, Some(duration))).0["spec"]["cycles"].clone();
-        assert_eq!(["8m", "12m", "30m", "720h"].map(cycles), expected);
-    }
-    let error = refusal(&shop(), &with_faults("all", Some("5m")));
-    assert!(error.contains("--duration: must be at least 8m for these faults"), "{error}");
-}
-
-#[test]
-fn pods_serve_for_330_seconds_before_first_fault_of_network() {
-    for duration in ["8m", "11m", "16m", "8h"] {
-        let run = generate(&shop(), &with_faults("all", Some(duration))).0;
-        let seconds = |phase: usize| {
-            let sleep = run["spec"]["phases"][phase]["steps"][0]["sleep"]["duration"].clone();
-            typed::<soak_api::Duration>(sleep).as_std().as_secs()
-        };
-        assert!(seconds(0) >= 130 && seconds(2) >= 110 && seconds(0) + 58 + seconds(2) >= 330, "{duration}");
-    }
 }
 
 #[test]
@@ -314,11 +292,11 @@ fn test_has_all_faults_in_one_cycle_and_equals_manifest_of_init() {
         generate_for(&test(), &shop(), &TestOptions { fail_fast: true, ignore, ignore_log, ..TestOptions::default() });
     let (spec, shortest) = (&run["spec"], generate(&shop(), &with_faults("all", Some("8m"))).0);
     assert_eq!((&run["metadata"]["name"], &spec["phases"][0]), (&json!("shop"), &shortest["spec"]["phases"][0]));
-    assert_eq!((phases(&run).replace(" outages", ""), &spec["cycles"]), (phases(&shortest), &json!(1)));
+    assert_eq!((phases(&run), &spec["cycles"]), (phases(&shortest), &json!(1)));
     assert_eq!(spec["failurePolicy"]["stopOnFinding"], true);
     assert_eq!(spec["monitors"][1]["podLeaks"]["ignore"], json!(["main.cache"]));
     assert_eq!(spec["monitors"][3]["podLogs"]["ignore"], json!(["^Traceback"]));
-    assert!(hints.contains("For about 12 minutes"), "{hints}");
+    assert!(hints.contains("For about 9 minutes"), "{hints}");
     for options in [TestOptions::default(), release(None)] {
         assert_eq!(phases(&generate_for(&test(), &shop(), &options).0), phases(&generate(&shop(), &options).0));
     }
@@ -534,7 +512,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm crash fill-pools restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm crash fill-pools reconnect restart kill rollback warm-up-again after-rollback"
     );
 }
 

@@ -1,49 +1,55 @@
-//! Division of the duration of a soak into calm times and cycles of faults.
+//! Division of the duration of a test.
 //!
-//! The first cycle is a whole soak: a calm start, the faults of clients, more calm time, and the faults of the network. Those come last,
-//! because a broken connection frees what has leaked on it. Further cycles repeat the faults as long as the duration has time left.
-//!
-//! A long duration mostly goes to the calm start, in which slow leaks show. The outages of single dependencies follow the first cycle.
+//! A broken connection frees what has leaked on it, so a test has two halves. In the first one, no fault breaks a connection of the oldest
+//! pod, and its leaks are decided. That half consists of rounds, each with its faults and a rest. The second half has all that needs
+//! the oldest pod too: the outages, the idle time, the crashes and the replacement of the pods.
 
 use crate::{experiments::Experiment, faults::Faults};
 use soak_api::{Duration, findings::Dependency};
 
-/// Estimated duration of the restart and the killed pod, in seconds.
+/// Estimated duration of the restart and the killed pod, and that of each further restart, in seconds.
 pub(crate) const DISRUPTION_SECONDS: u64 = 45;
-/// Time for which the pods serve the load before the first fault, and before the first one of the network, in seconds.
-const START_SECONDS: u64 = 130;
+const RESTART_SECONDS: u64 = 20;
+/// Time before the first fault, in seconds. The usual connections need 90 of them, and the normal state of a load needs 60.
+const START_SECONDS: u64 = 100;
+const MIN_START_SECONDS: u64 = 60;
+/// Default of the first half, in seconds.
 const UNBROKEN_SECONDS: u64 = 330;
 /// Time after the faults of the network in which requests may still meet a connection that they have broken, in seconds.
 pub(crate) const RECONNECT_SECONDS: u64 = 10;
-/// Calm time after the last fault, in seconds. It covers the default `calmTime` of a search for residues.
-const CALM_SECONDS: u64 = 110;
-/// Pause of the load after that, in seconds.
-pub(crate) const PAUSE_SECONDS: u64 = 20;
+/// Pause of the load, in seconds. It covers two samples after the workers have stopped.
+pub(crate) const PAUSE_SECONDS: u64 = 15;
 /// Estimated duration of a rollout, and the time in which its pods then fill their caches and compile their code, in seconds.
 const ROLLOUT_SECONDS: u64 = 20;
 pub(crate) const WARM_UP_SECONDS: u64 = 45;
-/// Number of cycles without `--duration`.
-const CYCLES: u64 = 4;
-/// Maximum number of cycles. More would outnumber the records that a run keeps.
-const MAX_CYCLES: u64 = 45;
-/// Number of network faults that a soak gives one pod. The operator allows 48.
+
+/// Shortest round of several, in seconds.
+const ROUND_SECONDS: u64 = 480;
+/// Maximum number of rounds. The load of a long test needs three of its stages for each.
+const MAX_ROUNDS: u64 = 10;
+/// Number of network faults that a test gives one pod through ephemeral containers. The operator allows 48.
 const MAX_NETWORK_FAULTS: u64 = 45;
-/// Number of times that the first cycle can repeat a fault.
+/// Number of times that the first round can repeat a fault.
 const REPETITIONS: u64 = 3;
+/// Time that a fault of the network needs for its start and for the recovery, in seconds.
+const OVERHEAD: u64 = 15;
 
-/// Number of dependencies that fail alone in a short soak, and the duration in seconds from which a soak is long.
-pub(crate) const FEW_OUTAGES: u64 = 3;
+/// Duration from which a test is long, in seconds.
 const LONG_SECONDS: u64 = 3_600;
-/// Duration of the outage of a dependency without recent traffic. Many caches keep their entries for a minute.
-pub(crate) const IDLE_OUTAGE_SECONDS: u64 = 70;
-/// Duration up to which an outage continues while the memory grows.
-pub(crate) const MAX_OUTAGE_SECONDS: u64 = 100;
-/// Time that a short stall needs with its recovery, in seconds.
-const SHORT_STALL_SECONDS: u64 = 15;
-/// Time that an outage needs for its start and for the recovery, in seconds.
-const OUTAGE_OVERHEAD: u64 = 12;
+/// Number of dependencies that fail alone in a short test.
+const FEW_OUTAGES: u64 = 3;
+/// Maximum duration of an outage in a long test, in seconds.
+pub(crate) const LONG_OUTAGE_SECONDS: u64 = 600;
+/// Time after which the NAT gateways of AWS forget a connection, in seconds.
+pub(crate) const NAT_SECONDS: u64 = 350;
+/// Limits of the idle time, and the time for the requests after it, in seconds.
+const MIN_IDLE_SECONDS: u64 = NAT_SECONDS + 20;
+const MAX_IDLE_SECONDS: u64 = 1_200;
+const IDLE_OVERHEAD: u64 = 30;
+/// Number of times that a long test restarts the pods.
+const LONG_RESTARTS: u64 = 3;
 
-/// Calm times in which the pods only serve the load. The shortest ones give the leak check enough samples.
+/// Calm times of a test without rounds. The shortest ones give the leak check enough samples.
 struct Periods {
     count: u64,
     usual_seconds: u64,
@@ -52,22 +58,26 @@ struct Periods {
     preparation_seconds: u64,
 }
 
-const ONE_VERSION: Periods = Periods { count: 1, usual_seconds: 255, min_seconds: 75, preparation_seconds: 0 };
+const WITHOUT_FAULTS: Periods = Periods { count: 1, usual_seconds: 255, min_seconds: 75, preparation_seconds: 0 };
 /// Old version, new version, and the old one again.
 const RELEASE: Periods =
     Periods { count: 3, usual_seconds: 130, min_seconds: 55, preparation_seconds: ROLLOUT_SECONDS + WARM_UP_SECONDS };
 
-/// Times of a soak.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Times of a test, in seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Timetable {
+    pub(crate) is_long: bool,
+    /// Number of rounds in the first half.
     pub(crate) cycles: u64,
-    /// Length of the calm time at the start, or of each period of a release.
+    /// Calm time at the start, or each period of a release.
     pub(crate) serve_seconds: u64,
-    /// Calm time between the first faults of clients and those of the network.
-    pub(crate) rest_seconds: u64,
-    pub(crate) calm_end: CalmEnd,
+    /// Length of the first half.
+    pub(crate) unbroken_seconds: u64,
     pub(crate) outages: Outages,
-    /// Expected duration for a healthy service.
+    /// Time without requests in which connections die.
+    pub(crate) idle_seconds: u64,
+    pub(crate) restarts: u64,
+    /// Expected duration for a healthy service. That of a short test assumes one dependency.
     pub(crate) total_seconds: u64,
 }
 
@@ -76,173 +86,151 @@ pub(crate) struct Timetable {
 pub(crate) struct Outages {
     /// Maximum number of dependencies that get one.
     pub(crate) count: u64,
-    /// Duration of each.
+    /// Duration of one in a short test. In a long test, the time that all of them share.
     pub(crate) seconds: u64,
 }
 
 impl Outages {
-    /// Returns the time that all of them take.
+    /// Returns the time that the plan reserves for them.
     pub(crate) const fn total_seconds(self) -> u64 {
-        if self.count == 0 { 0 } else { self.count * (self.seconds + OUTAGE_OVERHEAD) + RECONNECT_SECONDS }
+        if self.count == 0 { 0 } else { self.seconds + OVERHEAD }
     }
 }
 
-/// Calm time after the last fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct CalmEnd {
-    pub(crate) seconds: u64,
-    /// Whether it is skipped unless a fault has left something. The duration doesn't include it then.
-    pub(crate) is_optional: bool,
+/// Returns whether a test of a duration has the parts that need hours. A release compares its versions instead.
+pub(crate) fn is_long(duration: Option<Duration>, is_release: bool) -> bool {
+    !is_release && duration.is_some_and(|duration| duration.as_std().as_secs() >= LONG_SECONDS)
 }
 
-/// Times in seconds that the parts of a soak need, whatever its duration.
-struct Needs {
-    periods: Periods,
-    /// Faults of clients and of the network, once each.
-    clients: u64,
-    network: u64,
-    /// One cycle of faults.
-    cycle: u64,
-    /// Rollouts, the pause of the load, the restart and the killed pod.
-    fixed: u64,
-    /// Calm time that has priority over a second cycle.
-    calm: u64,
+fn sum(faults: impl IntoIterator<Item = &'static Experiment>) -> u64 {
+    faults.into_iter().map(|fault| fault.seconds).sum()
 }
 
-impl Needs {
-    fn new(faults: &Faults, is_release: bool) -> Self {
-        let periods = if is_release { RELEASE } else { ONE_VERSION };
-        let sum = |faults: Vec<&Experiment>| faults.iter().map(|fault| fault.seconds).sum::<u64>();
-        let (clients, network) = (sum(faults.clients()), sum(faults.network()));
-        let cycle = clients + network + if network == 0 { 0 } else { RECONNECT_SECONDS };
-        let pause = if cycle == 0 { 0 } else { PAUSE_SECONDS };
-        let disruption = if is_release && !faults.replaces_pods() { 0 } else { DISRUPTION_SECONDS };
-        let fixed = periods.count * periods.preparation_seconds
-            + pause
-            + disruption
-            + faults.short_stalls * SHORT_STALL_SECONDS;
-        let calm = if is_release { periods.count * periods.usual_seconds } else { UNBROKEN_SECONDS - clients };
-        Self { periods, clients, network, cycle, fixed, calm }
-    }
+/// Returns the time of the faults of one round.
+fn seconds_of_round(faults: &Faults) -> u64 {
+    sum(faults.clients()) + if faults.spares_pod { sum(faults.network()) + RECONNECT_SECONDS } else { 0 }
+}
 
-    /// Returns the duration with periods of some length, some cycles, and a calm end after the faults.
-    const fn duration_with(&self, period: u64, cycles: u64) -> u64 {
-        let calm_end = if self.cycle == 0 { 0 } else { CALM_SECONDS };
-        self.periods.count * period + cycles * (self.clients + self.network) + calm_end + self.fixed
-    }
-
-    /// Returns the default of a release, and of a test without repeated faults.
-    const fn usual(&self) -> u64 {
-        self.duration_with(self.periods.usual_seconds, CYCLES)
-    }
-
-    /// Returns the default with repeated faults, which has one cycle.
-    const fn short(&self) -> u64 {
-        (self.calm + self.cycle + self.fixed).next_multiple_of(60)
-    }
-
-    /// Returns the shortest duration. A few faults also fit into less time than that of a test, at the cost of the calm times.
-    fn minimum(&self) -> u64 {
-        self.short().min(self.duration_with(self.periods.min_seconds, REPETITIONS).next_multiple_of(60))
-    }
-
-    /// Returns the number of cycles: up to the usual one as they fit, and more in half of the time beyond the usual duration.
-    fn count_cycles(&self, total: u64, limit: u64) -> u64 {
-        let Some(fitting) = (total - self.fixed).saturating_sub(self.calm).checked_div(self.cycle) else { return 1 };
-        let more = total.saturating_sub(self.usual()) / 2 / self.cycle;
-        fitting.clamp(1, limit.min(CYCLES + more))
-    }
+/// Returns the time of the repeated faults of the network, if they must wait for the second half.
+pub(crate) fn seconds_of_late_network(faults: &Faults) -> u64 {
+    if faults.spares_pod { 0 } else { sum(faults.network()) }
 }
 
 impl Timetable {
-    /// Divides the duration of a soak.
+    /// Divides the duration of a test.
     ///
     /// # Errors
     ///
     /// Returns the minimum if the duration is too short.
     pub(crate) fn new(duration: Option<Duration>, faults: &Faults, is_release: bool) -> Result<Self, Duration> {
-        let needs = Needs::new(faults, is_release);
-        let default = if !is_release && needs.cycle > 0 { needs.short() } else { needs.usual() };
-        let total_seconds = duration.map_or(default, |duration| duration.as_std().as_secs());
-        if total_seconds < needs.minimum() {
-            return Err(Duration::from_secs(needs.minimum()));
+        let minimum = Self::minimum(faults, is_release);
+        let wanted = duration.map(|duration| duration.as_std().as_secs());
+        if wanted.is_some_and(|seconds| seconds < minimum) {
+            return Err(Duration::from_secs(minimum));
         }
-        let cycles = needs.count_cycles(total_seconds, max_cycles(faults, 0));
-        let mut calm = total_seconds - needs.fixed - cycles * needs.cycle;
-
-        // The end gets a third of the calm time beyond what is needed, if that is enough for timeouts to release something.
-        let share = calm.saturating_sub(needs.calm) / 3;
-        let mut calm_end = CalmEnd { seconds: CALM_SECONDS, is_optional: true };
-        if needs.cycle > 0 && share >= CALM_SECONDS {
-            calm_end = CalmEnd { seconds: share, is_optional: false };
-            calm -= share;
+        let mut times = Self::plan_second_half(faults, wanted.filter(|_| is_long(duration, is_release)));
+        let fixed = times.fixed_seconds(faults, is_release);
+        if let Some(periods) = find_periods(faults, is_release) {
+            let usual = fixed + periods.count * periods.usual_seconds;
+            times.total_seconds = wanted.unwrap_or(usual).max(fixed + periods.count * periods.min_seconds);
+            times.serve_seconds = (times.total_seconds - fixed) / periods.count;
+            times.unbroken_seconds = times.serve_seconds;
+            return Ok(times);
         }
-
-        // The rest lies between the faults of clients and those of the network, and all other calm time comes first.
-        let has_rest = !is_release && needs.clients > 0 && needs.network > 0;
-        let rest_seconds = if has_rest { calm.min(needs.calm).saturating_sub(START_SECONDS) } else { 0 };
-        let serve_seconds = (calm - rest_seconds) / needs.periods.count;
-        Ok(Self { cycles, serve_seconds, rest_seconds, calm_end, outages: Outages::default(), total_seconds })
+        times.total_seconds = wanted.unwrap_or(fixed + UNBROKEN_SECONDS);
+        times.unbroken_seconds = times.total_seconds - fixed;
+        times.serve_seconds = times.unbroken_seconds;
+        if seconds_of_round(faults) > 0 {
+            times.serve_seconds = START_SECONDS.min(times.unbroken_seconds - seconds_of_round(faults));
+            times.cycles = count_rounds(times.unbroken_seconds).min(times.max_rounds(faults));
+        }
+        Ok(times)
     }
 
     /// Returns the shortest duration in seconds.
     pub(crate) fn minimum(faults: &Faults, is_release: bool) -> u64 {
-        Needs::new(faults, is_release).minimum()
-    }
-
-    /// Returns the shortest duration above this one that has room for an outage of some seconds.
-    pub(crate) fn minimum_with_outage(&self, seconds: u64, faults: &Faults, is_release: bool) -> Duration {
-        let has_room = |duration: &Duration| {
-            Self::new(Some(*duration), faults, is_release).is_ok_and(|mut times| {
-                times.fit_outages(seconds, faults, is_release);
-                times.outages.count > 0
-            })
+        let fixed = Self::plan_second_half(faults, None).fixed_seconds(faults, is_release);
+        let seconds = match find_periods(faults, is_release) {
+            // The late faults make such a test longer if it has no room for them.
+            Some(periods) => periods.count * periods.min_seconds + fixed - sum(faults.late()),
+            None if faults.has_direct_load => MIN_START_SECONDS + seconds_of_round(faults) + fixed,
+            None => START_SECONDS + seconds_of_round(faults) + fixed,
         };
-        let mut durations =
-            (self.total_seconds / 60 + 1..LONG_SECONDS / 60).map(|minutes| Duration::from_secs(60 * minutes));
-        durations.find(has_room).unwrap_or(Duration::from_secs(LONG_SECONDS))
+        seconds.next_multiple_of(60)
     }
 
-    /// Makes the default duration longer by a few outages of some seconds.
-    pub(crate) const fn append_outages(&mut self, seconds: u64) {
-        self.outages = Outages { count: FEW_OUTAGES, seconds };
-        self.total_seconds += self.outages.total_seconds();
+    /// Returns the parts of the second half. The outages and the idle time take at most half of a `long` duration.
+    fn plan_second_half(faults: &Faults, long: Option<u64>) -> Self {
+        let idle_seconds = (long.unwrap_or(0) / 5).clamp(MIN_IDLE_SECONDS, MAX_IDLE_SECONDS);
+        let idle_seconds = faults.idle.map_or(0, |_| idle_seconds);
+        let outages = match long {
+            _ if faults.outage.is_none() => Outages::default(),
+            None => Outages { count: FEW_OUTAGES, seconds: faults.outage_seconds },
+            Some(total) => {
+                let count = Dependency::MAX_RANK;
+                let room = total / 2 - idle_seconds - count * OVERHEAD;
+                Outages { count, seconds: room.min(count * LONG_OUTAGE_SECONDS) }
+            }
+        };
+        let restarts = if long.is_some() { LONG_RESTARTS } else { 1 };
+        Self { is_long: long.is_some(), cycles: 1, outages, idle_seconds, restarts, ..Self::default() }
     }
 
-    /// Adds the outages that fit into the duration. Their time comes from the calm end and from later cycles, because a leak needs all the
-    /// time before the first fault of the network.
-    pub(crate) fn fit_outages(&mut self, seconds: u64, faults: &Faults, is_release: bool) {
-        let needs = Needs::new(faults, is_release);
-        let spare = self.calm_end.seconds - CALM_SECONDS;
-        let room = (spare + (self.cycles - 1) * needs.cycle).saturating_sub(RECONNECT_SECONDS);
-        let wanted = if self.total_seconds >= LONG_SECONDS { Dependency::MAX_RANK } else { FEW_OUTAGES };
-        self.outages = Outages { count: wanted.min(room / (seconds + OUTAGE_OVERHEAD)), seconds };
-        let needed = self.outages.total_seconds();
-        let dropped = needed.saturating_sub(spare).div_ceil(needs.cycle);
-        let cycles = (self.cycles - dropped).min(max_cycles(faults, self.outages.count));
-        let freed = (self.cycles - cycles) * needs.cycle;
-        self.cycles = cycles;
-        self.calm_end.seconds -= needed.saturating_sub(freed);
-        self.serve_seconds += freed.saturating_sub(needed) / needs.periods.count;
+    /// Returns the time of all that follows the first half. In a release, that of all but its periods.
+    fn fixed_seconds(&self, faults: &Faults, is_release: bool) -> u64 {
+        let mut seconds = self.seconds_until_end_of_idle_time(faults) + sum(faults.late());
+        if is_release {
+            seconds += RELEASE.count * RELEASE.preparation_seconds + seconds_of_round(faults);
+        }
+        if !faults.repeated.is_empty() {
+            seconds += PAUSE_SECONDS + faults.refill().map_or(RECONNECT_SECONDS, |burst| burst.seconds);
+        }
+        // Without other faults, that time is a margin for the start.
+        if faults.replaces_pods() || !is_release && faults.repeated.is_empty() {
+            seconds += DISRUPTION_SECONDS;
+        }
+        seconds + faults.restart.map_or(0, |_| (self.restarts - 1) * RESTART_SECONDS)
     }
 
-    /// Adds the faults that follow the last cycle. They take their time from the calm start, as far as a leak doesn't need it.
-    pub(crate) fn add_late_faults(&mut self, faults: &Faults) {
-        let seconds: u64 = faults.late().map(|fault| fault.seconds).sum();
-        let taken = seconds.min(self.serve_seconds.saturating_sub(UNBROKEN_SECONDS));
-        self.serve_seconds -= taken;
-        self.total_seconds += seconds - taken;
+    /// Returns the time from the end of the first half until the end of the outages and the idle time.
+    pub(crate) fn seconds_until_end_of_idle_time(&self, faults: &Faults) -> u64 {
+        let stalls: u64 = faults.write_stalls.iter().map(|time| time.as_std().as_secs() + OVERHEAD).sum();
+        let idle = faults.idle.map_or(0, |_| self.idle_seconds + IDLE_OVERHEAD);
+        seconds_of_late_network(faults) + stalls + self.outages.total_seconds() + idle
     }
 
-    /// Returns the calm time before the first fault of the network.
-    pub(crate) const fn unbroken_seconds(&self) -> u64 {
-        self.serve_seconds + self.rest_seconds
+    /// Returns the number of rounds for whose network faults a pod has room.
+    fn max_rounds(&self, faults: &Faults) -> u64 {
+        if !faults.spares_pod || !faults.uses_containers {
+            return MAX_ROUNDS;
+        }
+        // A dependency can also hang after its outage.
+        let single = 2 * self.outages.count
+            + faults.write_stalls.len() as u64
+            + faults.idle.iter().chain(&faults.crash).count() as u64;
+        (MAX_NETWORK_FAULTS - single) / faults.network().len() as u64 - REPETITIONS
+    }
+
+    /// Returns the length of each round.
+    pub(crate) const fn round_seconds(&self) -> u64 {
+        self.unbroken_seconds / self.cycles
+    }
+
+    /// Returns whether the first half has a calm time after its faults.
+    pub(crate) const fn has_rest(&self) -> bool {
+        self.serve_seconds < self.unbroken_seconds
+    }
+
+    /// Returns the number of times that the load of a long test falls and rises again. It does so in each rest.
+    pub(crate) fn waves(&self) -> u64 {
+        if self.has_rest() { self.cycles } else { count_rounds(self.unbroken_seconds) }
     }
 }
 
-fn max_cycles(faults: &Faults, outages: u64) -> u64 {
-    // A dependency can also hang after its outage, and be down around a crash.
-    (MAX_NETWORK_FAULTS - 2 * outages - u64::from(faults.crash.is_some()) - faults.short_stalls)
-        .checked_div(faults.network().len() as u64)
-        .map_or(MAX_CYCLES, |times| times - REPETITIONS)
+fn count_rounds(seconds: u64) -> u64 {
+    (seconds / ROUND_SECONDS).clamp(1, MAX_ROUNDS)
+}
+
+fn find_periods(faults: &Faults, is_release: bool) -> Option<Periods> {
+    if is_release { Some(RELEASE) } else { faults.repeated.is_empty().then_some(WITHOUT_FAULTS) }
 }

@@ -13,6 +13,7 @@ pub mod ephemeral;
 mod node;
 mod sockets;
 mod stress;
+mod tcp_info;
 
 use std::{
     fs::File,

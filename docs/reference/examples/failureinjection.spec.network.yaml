@@ -14,6 +14,7 @@ network:
   loss: 1%
   bandwidth: 8Mbit
   # connections: Reset                           # instead of these four: Stall, Reset or Dead
+  # idleFor: 350s                                # only for Dead
   allowNoPeers: false
   countTraffic: false
 duration: 1m

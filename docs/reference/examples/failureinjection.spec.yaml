@@ -23,6 +23,7 @@ spec:
       successCondition: response.json.leader == response.json.header.member_id
     count: 1                                     # or percent: 50
     order: Random                                # or Oldest, or Newest
+    # skip: 1                                    # only for Oldest
     groupBy: Zone                                # the targets are in one random zone, or on one Node
   onNoTarget: Wait
   alternatives:                                  # or a single fault, such as podKill: {}
@@ -40,6 +41,7 @@ spec:
     # monitor: pods                              # only in a run
     # examine: true                              # only together with load or monitor
     # minDuration: 30s                           # only for an examined Reset
+    # pause: 12m                                 # only with network.idleFor
     timeout: 2m
   dryRun: false
   abort: false

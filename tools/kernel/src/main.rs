@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// Test with a new pod. It returns what it has measured.
 type Scenario = fn(&Pod) -> Result<String>;
 
-const SCENARIOS: [(&str, Scenario); 20] = [
+const SCENARIOS: [(&str, Scenario); 21] = [
     ("inspector-memory", resources::inspector_counts_shared_pages_once),
     ("inspector-cpu", resources::inspector_sees_throttling),
     ("stress-cpu", resources::stress_uses_up_cpu_limit),
@@ -44,6 +44,7 @@ const SCENARIOS: [(&str, Scenario); 20] = [
     ("node-stall", |pod| network::stall(pod, Node)),
     ("node-reset", |pod| network::reset(pod, Node)),
     ("node-dead", |pod| network::dead(pod, Node)),
+    ("node-idle", |pod| network::idle(pod, Node)),
     ("ephemeral-delay", |pod| network::delay(pod, Ephemeral)),
     ("ephemeral-loss", |pod| network::loss(pod, Ephemeral)),
     ("ephemeral-bandwidth", |pod| network::bandwidth(pod, Ephemeral)),

@@ -1,6 +1,6 @@
 //! Each network fault, as a client in the pod sees it while it lasts and after its revert.
 
-use std::io::ErrorKind;
+use std::{io::ErrorKind, thread::sleep, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 
@@ -102,6 +102,18 @@ pub fn dead(pod: &Pod, mode: Mode) -> Result<String> {
     let measured = revert_break(fault)?;
     ensure!(connection.is_reset(), "the revert doesn't reset the dead connection");
     Ok(measured)
+}
+
+/// Only the connection without any packet dies.
+pub fn idle(pod: &Pod, mode: Mode) -> Result<String> {
+    let (silent, kept_alive) = (connect(pod)?, Connection::open()?);
+    kept_alive.keep_alive()?;
+    let fault = Helper::shape(pod, mode, &["--outgoing", "--break=dead", "--idle-ms=3000"])?;
+    sleep(Duration::from_secs(7));
+    kept_alive.exchange(1).context("a connection with keep-alives has died")?;
+    drop(kept_alive);
+    ensure!(silent.is_silent(), "the idle connection is not silent");
+    revert_break(fault)
 }
 
 fn revert_break(fault: Helper) -> Result<String> {

@@ -8,6 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use rustix::net::sockopt;
+
 use crate::{TIMEOUT, pod};
 
 pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
@@ -69,6 +71,13 @@ impl Connection {
             self.receive(bytes, TIMEOUT)
         })?;
         Ok(started.elapsed())
+    }
+
+    /// Sends a keep-alive in each second without traffic.
+    pub fn keep_alive(&self) -> io::Result<()> {
+        sockopt::set_tcp_keepidle(&self.0, Duration::from_secs(1))?;
+        sockopt::set_tcp_keepintvl(&self.0, Duration::from_secs(1))?;
+        Ok(sockopt::set_socket_keepalive(&self.0, true)?)
     }
 
     /// Sends a byte, and returns whether neither a response nor an error follows.

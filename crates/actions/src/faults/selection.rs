@@ -109,6 +109,7 @@ pub(super) async fn select_targets(
             if plan.order == TargetOrder::Newest {
                 group.reverse();
             }
+            group.drain(..(plan.skip as usize).min(group.len().saturating_sub(1)));
             group.truncate(count);
             group
         }

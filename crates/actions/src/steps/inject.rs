@@ -109,22 +109,33 @@ struct Targets {
     started_at: Option<DateTime<Utc>>,
 }
 
-/// Returns `None` if the numbers are unknown.
-fn count_targets(pods: &Listing, object: &Value) -> Option<Targets> {
+/// Returns `None` if the numbers are unknown. With `spares_pods`, the pods that the fault has left out must be ready too.
+fn count_targets(pods: &Listing, object: &Value, spares_pods: bool) -> Option<Targets> {
     let status: FailureInjectionStatus = Deserialize::deserialize(&object["status"]).ok()?;
     let targets: Vec<&str> =
         status.journal.iter().filter(|it| it.target.kind == "Pod").map(|it| &*it.target.name).collect();
-    let is_unready = |pod: &&Arc<DynamicObject>| {
-        !is_ready(pod) && pod.metadata.deletion_timestamp.is_none() && targets.contains(&&*pod.name_any())
-    };
     targets.first()?;
     let pods = pods.objects().ok()??;
     let own = pods.iter().filter(|pod| targets.contains(&&*pod.name_any()));
+    let is_unready = |pod: &&Arc<DynamicObject>| {
+        let is_spared = || spares_pods && own.clone().any(|target| is_older_sibling(pod, target));
+        !is_ready(pod)
+            && pod.metadata.deletion_timestamp.is_none()
+            && (targets.contains(&&*pod.name_any()) || is_spared())
+    };
+    let unready = pods.iter().filter(is_unready).count();
     let containers = own.flat_map(|pod| pod.data["status"]["containerStatuses"].as_array().into_iter().flatten());
     let starts: Option<Vec<DateTime<Utc>>> =
         containers.map(|it| DateTime::deserialize(&it["state"]["running"]["startedAt"]).ok()).collect();
     let started_at = starts.and_then(|all| all.into_iter().max());
-    Some(Targets { all: targets.len(), unready: pods.iter().filter(is_unready).count(), started_at })
+    Some(Targets { all: targets.len(), unready, started_at })
+}
+
+/// Returns whether a pod is as old as another one of the same owner, and still runs. An evicted pod can remain for days.
+fn is_older_sibling(pod: &DynamicObject, other: &DynamicObject) -> bool {
+    pod.owner_references() == other.owner_references()
+        && pod.creation_timestamp() <= other.creation_timestamp()
+        && pod.data["status"]["phase"] == "Running"
 }
 
 /// Adds the readiness of the targets to the state of a step that waits for the recovery of a load.
@@ -283,10 +294,12 @@ impl StepKind for InjectStep {
             Ok(_) if handle.pods.as_ref().is_some_and(|pods| matches!(pods.objects(), Ok(None))) => {
                 StepObservation::Unknown
             }
-            Ok(object) => match handle.pods.as_ref().and_then(|pods| count_targets(pods, &object)) {
-                Some(targets) => with_targets(ctx, evaluate_status(ctx, object), targets),
-                None => evaluate_status(ctx, object),
-            },
+            Ok(object) => {
+                match handle.pods.as_ref().and_then(|pods| count_targets(pods, &object, ctx.step.spares_pods())) {
+                    Some(targets) => with_targets(ctx, evaluate_status(ctx, object), targets),
+                    None => evaluate_status(ctx, object),
+                }
+            }
             Err(observation) => observation,
         }
     }

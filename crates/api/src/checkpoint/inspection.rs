@@ -32,6 +32,9 @@ pub enum Resource {
 }
 
 impl Resource {
+    /// Smallest growth of a heap after its warm-up that is a leak, in bytes.
+    pub const SMALLEST_HEAP_LEAK: f64 = 4.0 * 1_048_576.0;
+
     /// All resources except gauges, with their names.
     pub const BUILT_IN: [(&'static str, Self); 7] = [
         ("goroutines", Self::Goroutines),

@@ -58,6 +58,9 @@ pub struct EndedFault {
     /// Whether it is repeated while it leaves something, so that one occurrence can clear it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_adaptive: bool,
+    /// Whether it leaves the oldest pods out on purpose, so that its time is calm for the pods that aren't its targets.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub spares_pods: bool,
 }
 
 impl EndedFault {

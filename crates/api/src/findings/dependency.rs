@@ -47,6 +47,9 @@ impl Dependency {
     /// Name of the output with the addresses of all dependencies, separated by commas.
     pub const ALL_ADDRESSES: &str = "dependencyAddresses";
 
+    /// Name of the output with the number of dependencies that have a rank.
+    pub const COUNT: &str = "dependencyCount";
+
     /// Returns the name of the output with the port of a dependency. The busiest one has the rank 1.
     pub fn port_output(rank: u64) -> String {
         format!("dependency{rank}Port")
@@ -87,12 +90,15 @@ impl Dependency {
             Vec::from_iter(wanted).join(",")
         };
         let mut all = vec![(Self::ALL_ADDRESSES.to_owned(), join(&|_| true))];
+        let mut count = 0;
         for (rank, (_, group)) in (1..=Self::MAX_RANK).zip(&ranked) {
+            count += 1;
             all.push((Self::port_output(rank), group.port.to_string()));
             all.extend((group.busy_percent == 0).then(|| (Self::idle_output(rank), true.to_string())));
             all.push((Self::addresses_output(rank), join(&|address| group.addresses.contains(address))));
         }
-        all.into_iter().map(|(name, text)| (name, OutputValue::Text(text))).collect()
+        let strings = all.into_iter().map(|(name, text)| (name, OutputValue::Text(text)));
+        strings.chain([(Self::COUNT.to_owned(), OutputValue::Integer(count))]).collect()
     }
 }
 
@@ -151,6 +157,7 @@ mod tests {
             .map(|it| (it.name, it.connections, it.is_used))
             .collect();
         assert_eq!(found, [("db:5432".into(), 5, true), ("port 443".into(), 1, true), ("flags:8080".into(), 9, false)]);
+        assert_eq!(outputs[Dependency::COUNT], OutputValue::Integer(3));
         assert_eq!(outputs["dependency2Port"], OutputValue::Text("443".into()));
         assert_eq!(outputs["dependency2Addresses"], OutputValue::Text("192.0.2.1,192.0.2.2".into()));
         assert!(!outputs.contains_key("dependency4Port") && Dependency::outputs([&[][..]].into_iter()).is_empty());

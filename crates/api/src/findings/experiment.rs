@@ -29,6 +29,8 @@ pub enum ExperimentKind {
     Reset,
     /// Open connections go silent.
     DeadConnections,
+    /// Connections that have had no packet for minutes go silent.
+    IdleConnections,
     /// One dependency refuses its connections.
     Outage,
     /// One dependency doesn't respond.
@@ -77,6 +79,7 @@ impl ExperimentKind {
                 Ok(ConnectionFault::Stall) => Self::Stall,
                 Ok(ConnectionFault::Reset) if is_examined => Self::Outage,
                 Ok(ConnectionFault::Reset) => Self::Reset,
+                Ok(ConnectionFault::Dead) if template["network"]["idleFor"].is_string() => Self::IdleConnections,
                 Ok(ConnectionFault::Dead) => Self::DeadConnections,
                 Err(_) => Self::BadNetwork,
             });
@@ -106,9 +109,13 @@ impl ExperimentKind {
     /// Returns what it acts on.
     pub const fn group(self) -> ExperimentGroup {
         match self {
-            Self::Stall | Self::Reset | Self::DeadConnections | Self::Outage | Self::Hang | Self::BadNetwork => {
-                ExperimentGroup::Network
-            }
+            Self::Stall
+            | Self::Reset
+            | Self::DeadConnections
+            | Self::IdleConnections
+            | Self::Outage
+            | Self::Hang
+            | Self::BadNetwork => ExperimentGroup::Network,
             Self::Burst | Self::Abort | Self::ConnectAndClose | Self::UnknownPaths => ExperimentGroup::Clients,
             Self::Restart | Self::Kill | Self::Crash | Self::ReplaceDependency | Self::Lifecycle => {
                 ExperimentGroup::Pods
@@ -128,12 +135,12 @@ impl ExperimentKind {
 
     /// Returns whether the result of an earlier step decides whether it occurs.
     pub const fn is_conditional(self) -> bool {
-        matches!(self, Self::Outage | Self::Hang | Self::Crash)
+        matches!(self, Self::Outage | Self::Hang | Self::IdleConnections | Self::Crash)
     }
 
     /// Returns whether the load must recover while the fault lasts. The fault then ends.
     pub const fn lasts_until_recovery(self) -> bool {
-        matches!(self, Self::DeadConnections)
+        matches!(self, Self::DeadConnections | Self::IdleConnections)
     }
 }
 
@@ -179,6 +186,8 @@ pub struct Effect {
     pub shortfall: Option<String>,
     /// Number of dead connections on which the targets have waited until its end.
     pub hung_connections: Option<u64>,
+    /// Number of requests that have failed on connections that died while they were idle.
+    pub stale_requests: Option<u64>,
     /// Responses of a burst that had the data of another URL.
     pub mix_ups: Option<MixUps>,
     /// Time from which no target was ready.

@@ -199,6 +199,8 @@ pub struct FaultResult {
     pub hang: Option<RequestEffect>,
     /// Largest number of dead connections on which the pods have waited until the end of the fault.
     pub hung_connections: Option<u64>,
+    /// Number of requests that have failed on connections that died while they were idle.
+    pub stale_requests: Option<u64>,
     /// Responses of a burst that had the data of another URL.
     pub mix_ups: Option<MixUps>,
     /// Reason why the step has proved nothing. Unset as soon as one section has had a result.

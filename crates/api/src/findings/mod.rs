@@ -74,6 +74,10 @@ pub enum FindingKind {
     LostWrite,
     /// A write was stored several times.
     DuplicateWrite,
+    /// A pool has handed out connections that died while they were idle.
+    StaleConnections,
+    /// Warning: the recovery from a long outage takes minutes.
+    SlowRecovery,
     /// Warning: a write can't be read right after its success.
     DelayedWrite,
     /// Warning: the memory grows for as long as a dependency is down.

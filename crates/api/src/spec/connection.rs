@@ -11,7 +11,7 @@ pub struct KeyRef {
     /// Name of the object.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Key in the data of the object.
+    /// Key of the value.
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
 }

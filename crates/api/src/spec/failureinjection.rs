@@ -76,6 +76,10 @@ pub struct TargetSelector {
     /// Order in which `count` and `percent` select: `Random` (default), `Newest`, or `Oldest`, which selects the same objects each time. A `podLeaks`
     /// monitor inspects the oldest pods too.
     pub order: Option<TargetOrder>,
+    /// Number of objects at the start of `order` that aren't selected, unless no other one matches. The recovery of a load also waits for
+    /// these pods. Requires the order `Oldest`.
+    #[schemars(range(min = 1, max = 64))]
+    pub skip: Option<u32>,
 }
 
 /// Order in which targets are selected.
@@ -181,6 +185,8 @@ pub struct Recovery {
     pub examine: Option<bool>,
     /// Time after which an examined `Reset` ends, unless the memory of its targets still grows. Defaults to its `duration`.
     pub min_duration: Option<Duration>,
+    /// Time for which the loads pause once the fault is active. The time to recover starts after that. Requires `load` and `network.idleFor`.
+    pub pause: Option<Duration>,
     /// Object that shows whether the system is healthy. Requires `successCondition`.
     pub object_ref: Option<ResourceRef>,
     /// CEL condition on `object` that is true if the system is healthy, such as `ready(object)`. Requires `objectRef`.

@@ -98,7 +98,8 @@ pub struct ScriptSource {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema, clap::Args)]
 #[serde(rename_all = "camelCase")]
 pub struct TestOptions {
-    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. Defaults to about 12m.
+    /// Duration of the test. A longer one finds slower leaks, and repeats the faults more often. From 1h, it also has long outages and an idle
+    /// time. Defaults to about 9m.
     #[arg(long)]
     pub duration: Option<Duration>,
     /// Faults: stall, reset, dead-connections, outage, burst, abort, connect-and-close, unknown-paths, crash, restart, kill and lifecycle,

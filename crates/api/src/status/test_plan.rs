@@ -40,10 +40,9 @@ pub struct TestPlan {
     /// Names of the faults, in their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// Time that the test takes for a healthy service.
+    /// Time that the test takes for a healthy service with one dependency.
     #[schemars(with = "Option<String>")]
     pub duration: Option<Duration>,
-
     /// Part of that time in which single dependencies are down.
     #[schemars(with = "Option<String>")]
     pub outage_time: Option<Duration>,
@@ -54,6 +53,9 @@ pub struct TestPlan {
     /// All that the test does to the workload, in words.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<String>,
+    /// Order and times of the parts of a long test, in words.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub timeline: Vec<String>,
     /// Risks and limits of the test.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,

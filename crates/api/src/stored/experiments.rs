@@ -33,6 +33,7 @@ pub fn from_outputs(step: &str, outputs: &Outputs) -> Option<Box<ExperimentResul
     let effect = Effect {
         peers: text("peers"),
         shortfall: text("shortfall"),
+        stale_requests: None,
         mix_ups: None,
         hang: None,
         hung_connections: if let Some(OutputValue::Integer(count)) = outputs.get("hungConnections") {

@@ -3,13 +3,16 @@
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::{Window, count, fault_steps, running, share_of_work, usual};
-use crate::Context;
+use crate::{Context, faults};
 use soak_api::{
     RunState,
     checkpoint::{UsualCalls, UsualTraffic},
     findings::{ExperimentKind, LostConnections},
 };
-use soak_plan::{Plan, monitor::MonitorObservation};
+use soak_plan::{
+    Plan,
+    monitor::{ContainerReadings, MonitorObservation},
+};
 
 /// Time after the last fault in which a client can still wait before it connects again.
 const BACK_OFF_TIME: TimeDelta = TimeDelta::seconds(60);
@@ -21,15 +24,13 @@ const TICK_DELAY: TimeDelta = TimeDelta::seconds(10);
 /// Maximum number of losses that the status keeps.
 const MAX_LOSSES: usize = 4;
 
-/// Returns the number of dependencies whose connections are missing now.
+/// Returns the number of dependencies whose connections are missing now, without a proof that they stay lost.
 pub(crate) fn count_suspects(monitor: &str, status: &RunState, observation: Option<&MonitorObservation>) -> usize {
     let Some((usual, observation)) = usual::find(status, monitor).zip(observation) else { return 0 };
     let Some(now) = observation.read_at else { return 0 };
-    usual
-        .dependencies
-        .keys()
-        .filter(|name| find_remaining(name, usual, observation, now - SUSPICION_TIME).is_some())
-        .count()
+    let proven = status.incidents.as_ref().map_or(&[][..], |incidents| &incidents.lost_connections);
+    let open = usual.dependencies.keys().filter(|name| proven.iter().all(|loss| loss.dependency != **name));
+    open.filter(|name| find_remaining(name, usual, observation, now - SUSPICION_TIME, status).is_some()).count()
 }
 
 /// Stores the losses that have lasted for a minute without faults, and withdraws those whose connections have returned.
@@ -49,10 +50,10 @@ pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
         else {
             continue;
         };
-        all.retain(|loss| !has_returned(loss, observation, from));
+        all.retain(|loss| !has_returned(loss, usual, observation, from));
         for (name, traffic) in usual.dependencies.iter().filter(|_| is_calm && has_normal_loads) {
             if all.len() < MAX_LOSSES && all.iter().all(|known| known.dependency != *name) {
-                let after = find_remaining(name, usual, observation, from);
+                let after = find_remaining(name, usual, observation, from, status);
                 all.extend(after.and_then(|after| describe(name, *traffic, after, observation, status)));
             }
         }
@@ -62,16 +63,28 @@ pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     }
 }
 
-/// Returns the largest number of busy connections since a time, if each pod lacks both some of them and their traffic.
+/// Returns the containers whose pods have had a fault of the network in this section.
+fn affected<'a>(observation: &'a MonitorObservation, status: &RunState) -> Vec<&'a ContainerReadings> {
+    let steps = fault_steps(status).map(|(_, step)| step);
+    let of_network = steps.filter(|step| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
+    let has_had_fault = |container: &&ContainerReadings| {
+        let mut targets = of_network.clone().map(|step| faults::target_pods(&step.outputs));
+        targets.any(|pods| pods.is_empty() || faults::is_target(&pods, &container.inspection.pod))
+    };
+    running(observation).filter(has_had_fault).collect()
+}
+
+/// Returns the largest number of busy connections since a time, if each affected pod lacks both some of them and their traffic.
 fn find_remaining(
     dependency: &str,
     usual: &UsualCalls,
     observation: &MonitorObservation,
     from: DateTime<Utc>,
+    status: &RunState,
 ) -> Option<u32> {
     let (traffic, share) =
         (*usual.dependencies.get(dependency).filter(|_| usual.is_final)?, share_of_work(usual, observation));
-    let remaining = running(observation).map(|container| {
+    let remaining = affected(observation, status).into_iter().map(|container| {
         let window = Window::new(container, from, DateTime::<Utc>::MAX_UTC)?;
         // A pool needs fewer of its connections and fewer checks of them when requests get faster, but it keeps them open.
         let (open, busy) = (window.most(dependency, |it| it.open), window.most(dependency, |it| it.busy));
@@ -80,10 +93,19 @@ fn find_remaining(
     remaining.collect::<Option<Vec<u32>>>()?.into_iter().max()
 }
 
-fn has_returned(loss: &LostConnections, observation: &MonitorObservation, from: DateTime<Utc>) -> bool {
+/// Returns whether the connections of a loss are back, or their traffic. A pool can shrink while the load is low.
+fn has_returned(
+    loss: &LostConnections,
+    usual: &UsualCalls,
+    observation: &MonitorObservation,
+    from: DateTime<Utc>,
+) -> bool {
     let container = running(observation).find(|container| container.inspection.id == loss.inspection);
     let window = container.and_then(|container| Window::new(container, from, DateTime::<Utc>::MAX_UTC));
-    window.is_some_and(|window| window.most(&loss.dependency, |it| it.busy) >= loss.before)
+    let Some(window) = window else { return false };
+    let has_traffic = |it: &UsualTraffic| window.has_traffic(&loss.dependency, *it, share_of_work(usual, observation));
+    window.most(&loss.dependency, |it| it.busy) >= loss.before
+        || usual.dependencies.get(&loss.dependency).is_some_and(has_traffic)
 }
 
 /// Returns a loss, if a fault of the network was active when the connections ended.
@@ -94,7 +116,7 @@ fn describe(
     observation: &MonitorObservation,
     status: &RunState,
 ) -> Option<LostConnections> {
-    let container = running(observation).next()?;
+    let container = *affected(observation, status).first()?;
     let last = container.readings.calls().rfind(|sample| count(sample, dependency).busy >= usual.busy)?;
     let since = DateTime::from_timestamp_millis(container.readings.operator_time(last.from))?;
     let mut faults =

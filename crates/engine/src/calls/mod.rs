@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
+use crate::Context;
 use soak_api::{
     RunState,
     checkpoint::{CallCounts, CallSample, StepStatus, UsualCalls, UsualTraffic},
@@ -88,6 +89,18 @@ fn count(sample: &CallSample, dependency: &str) -> CallCounts {
 
 fn running(observation: &MonitorObservation) -> impl Iterator<Item = &ContainerReadings> + Clone {
     observation.inspections.readings.iter().filter(|container| !container.have_ended)
+}
+
+/// Returns whether each inspected container has had a sample since a time in which none of its connections waited for a response.
+pub(crate) fn have_stopped_waiting(since: DateTime<Utc>, context: &Context<'_>) -> bool {
+    let has_stopped = |container| {
+        let is_free = |sample: &&CallSample| sample.servers.iter().all(|server| server.counts.waiting == 0);
+        Window::new(container, since, DateTime::<Utc>::MAX_UTC).is_some_and(|window| window.0.iter().any(is_free))
+    };
+    let containers = context.observations.monitors.values().flat_map(running);
+    // The inspector of another container of the same pod reads no connections.
+    let mut measured = containers.filter(|container| container.readings.calls().next().is_some()).peekable();
+    measured.peek().is_some() && measured.all(has_stopped)
 }
 
 /// Returns the part of its former work that each pod has, which is less after an autoscaler has added pods.

@@ -13,12 +13,14 @@ use soak_api::{
     findings::RequestEffect,
 };
 
-/// Number of seconds that are kept. They cover the longest outage of a test, and the delay of its ticks.
-const MAX_SECONDS: i64 = 120;
+/// Number of seconds that are kept from the start of a fault, in which the probes react, and the same from its end.
+const KEPT_SECONDS: usize = 64;
 /// Number of requests from which a time says something.
 const MIN_REQUESTS: u64 = 20;
 /// Share of the due requests that must end. The others are still in flight.
 const MIN_ENDED: f64 = 0.8;
+/// Number of failures that a load can have by chance in a short time, if it usually has some.
+const CHANCE_FAILURES: f64 = 3.0;
 
 /// Adds a tick, whose requests are in `tally`.
 pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64) {
@@ -35,7 +37,11 @@ pub(super) fn add(health: &mut LoadHealth, tick: &Tick, tally: &Tally, due: u64)
     let median = majority.quantile(0.5).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let median = median.and_then(|median| u64::try_from(median.as_micros()).ok()).unwrap_or(0);
     second.median_microseconds = second.median_microseconds.max(median);
-    health.course = health.course.split_off(&(number - MAX_SECONDS));
+    if health.course.len() > 2 * KEPT_SECONDS
+        && let Some(middle) = health.course.keys().nth(KEPT_SECONDS).copied()
+    {
+        health.course.remove(&middle);
+    }
 }
 
 /// Returns the seconds that lie completely within a time.
@@ -47,6 +53,22 @@ fn within(health: &LoadHealth, from: DateTime<Utc>, until: DateTime<Utc>) -> Vec
 /// Returns whether a request has timed out since a time.
 pub(crate) fn has_timeout(health: &LoadHealth, since: DateTime<Utc>) -> bool {
     health.course.range(since.timestamp()..).any(|(_, second)| second.timed_out > 0 || second.was_unanswered)
+}
+
+/// Returns the end of the first second after a time in which requests were sent.
+pub(crate) fn find_first_request(health: &LoadHealth, since: DateTime<Utc>) -> Option<DateTime<Utc>> {
+    let (number, _) = health.course.range(since.timestamp()..).find(|(_, second)| second.due.max(second.ended) > 0)?;
+    DateTime::from_timestamp(*number, 0)
+}
+
+/// Returns the number of requests that have failed since a time, if that is clearly more than usual. A script's open requests count as one.
+pub(crate) fn count_unusual_failures(health: &LoadHealth, since: DateTime<Utc>) -> Option<u64> {
+    let seconds = || health.course.range(since.timestamp()..).map(|(_, second)| second);
+    let (failed, ended) = (seconds().map(|it| it.failed).sum::<u64>(), seconds().map(|it| it.ended).sum::<u64>());
+    let failed = failed.max(seconds().any(|it| it.was_unanswered).into());
+    let expected = health.normal.failure_rate().unwrap_or(0.0) * ended as f64;
+    let chance = if expected > 0.0 { 2.0 * expected + CHANCE_FAILURES } else { 0.0 };
+    (failed as f64 > chance).then_some(failed)
 }
 
 /// Returns what has happened to the requests of a time, compared with the time before the first fault.

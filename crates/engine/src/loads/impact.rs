@@ -59,9 +59,9 @@ pub(super) fn find_faults(plan: &Plan, status: &RunState) -> Vec<Fault> {
     faults.collect()
 }
 
-/// Returns whether a fault with `recovery.examine` is active.
-pub(super) fn is_examining(faults: &[Fault]) -> bool {
-    faults.iter().any(|fault| fault.is_examined && fault.until.is_none())
+/// Returns the start of the active fault with `recovery.examine`.
+pub(super) fn examined_since(faults: &[Fault]) -> Option<i64> {
+    faults.iter().filter(|fault| fault.is_examined && fault.until.is_none()).map(|fault| fault.from).min()
 }
 
 /// Returns the sum of the times for which each fault was active within a period, in milliseconds.

@@ -146,7 +146,7 @@ fn advance_load<'a>(
     context: &mut Context<'_>,
 ) -> Option<Counted<'a>> {
     let step = plan.load_step(&load_plan.name)?;
-    let (key, demand) = find_demand(plan, load_plan, status);
+    let (key, demand) = find_demand(plan, load_plan, status, context);
     let attempt = key.as_ref().map(|key| LoadAttempt { section: key.section, cycle: key.cycle, attempt: key.attempt });
     let index = match status.loads.iter().position(|load| load.name == load_plan.name) {
         Some(index) => index,
@@ -242,8 +242,14 @@ fn find_cores(ticks: &[Arc<Tick>], workers: u32) -> Option<f64> {
 }
 
 /// Returns what the run wants from a load, and the key of its step while that is live.
-fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepKey>, Demand) {
-    let is_paused = status.suspended_at.is_some() || find_pause(plan, status).is_some();
+fn find_demand(
+    plan: &Plan,
+    load: &LoadPlan,
+    status: &RunState,
+    context: &mut Context<'_>,
+) -> (Option<StepKey>, Demand) {
+    let is_idle = find_end_of_idle_time(plan, status).is_some_and(|end| !context.has_reached(end));
+    let is_paused = is_idle || status.suspended_at.is_some() || find_pause(plan, status).is_some();
     let send = if is_paused { Demand::Pause } else { Demand::Send };
     if plan.run_loads.iter().any(|step| step.path == load.name) {
         let is_over = status.termination.is_some() || status.load(&load.name).is_some_and(|load| load.is_over);
@@ -260,7 +266,18 @@ fn find_demand(plan: &Plan, load: &LoadPlan, status: &RunState) -> (Option<StepK
     find_step().unwrap_or((None, Demand::Stop))
 }
 
-/// Active step that pauses the loads.
+/// Returns the end of the pause with which an active fault begins.
+fn find_end_of_idle_time(plan: &Plan, status: &RunState) -> Option<DateTime<Utc>> {
+    let section = status.current_section.as_ref()?;
+    let phase = section.phases.last()?;
+    phase.steps.iter().filter(|step| step.state == StepState::Active).find_map(|step| {
+        let recovery = plan.step(section.section, &phase.name, &step.name)?.load_recovery.as_ref()?;
+        let pause = recovery.pause.as_chrono();
+        (!pause.is_zero()).then_some(step.fault()?.injected_at + pause)
+    })
+}
+
+/// Active `sleep` step that pauses the loads.
 pub(crate) struct Pause {
     pub since: DateTime<Utc>,
     pub duration: soak_api::Duration,

@@ -143,7 +143,8 @@ impl Decision<'_, '_> {
                 let due = if self.plan.spec.script().is_some() { 0 } else { tick.started.saturating_add(tick.dropped) };
                 let tally = Tally::sum(tick.requests.values());
                 health::add(health, tick, &tally, due);
-                if impact::is_examining(self.faults) {
+                if let Some(since) = impact::examined_since(self.faults) {
+                    health.course = health.course.split_off(&since.div_euclid(1_000));
                     course::add(health, tick, &tally, due);
                 } else {
                     health.course.clear();

@@ -51,6 +51,8 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
             Some(phase) if phase.evaluates_expressions() => {
                 let scope = scope::section_scope(plan, context.run, status, &section);
                 let scope = scope.with("loads", loads::variable(plan, status, &section));
+                let scope =
+                    scope.with("elapsedSeconds", serde_json::json!((context.now - section.started_at).num_seconds()));
                 scope.with("monitors", monitor::variable(plan, Some(phase), status, context.observations))
             }
             _ => Scope::new(),

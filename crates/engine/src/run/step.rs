@@ -4,6 +4,7 @@ mod recovery;
 mod residues;
 mod result;
 mod retry;
+mod sleep;
 mod stopping;
 mod trial;
 
@@ -12,7 +13,7 @@ use std::borrow::Cow;
 use chrono::{DateTime, TimeDelta, Utc};
 
 use super::objects;
-use crate::{Context, backoff, evidence, time::outages::is_outdated};
+use crate::{Context, backoff, time::outages::is_outdated};
 use result::{check_assertions, finish_attempt};
 use retry::{count_failure, record_lost_attempt, retry_or_fail};
 use soak_api::{
@@ -224,20 +225,8 @@ pub(crate) fn observe(input: &StepInput<'_>, step: &mut StepStatus, context: &mu
     }
     let plan = input.plan;
     let key = StepKey { attempt: step.attempt, ..input.key.clone() };
-    if let Some(pause) = plan.action.pause() {
-        step.ready |= plan.background;
-        let started = step.started_at.unwrap_or(context.now);
-        let is_prolonged = plan.action.pauses_loads() && context.prolongs_pause;
-        let ended_at = started + pause.as_chrono();
-        if step.state == StepState::Stopping {
-            finish_attempt(input, step, StepResult::succeeded(), context);
-        } else if context.has_reached(ended_at)
-            && !is_prolonged
-            && let Some(result) = evidence::parts::finish_pause(&key.phase, plan, ended_at, context)
-        {
-            finish_attempt(input, step, result, context);
-        }
-        return;
+    if let Some(duration) = plan.action.pause() {
+        return sleep::observe(input, step, duration, context);
     }
     if plan.load.is_some() {
         return observe_load(input, step, &key, context);

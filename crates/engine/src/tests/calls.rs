@@ -197,6 +197,25 @@ impl Pod {
         })
     }
 
+    /// Returns the time after which the step ends its fault.
+    fn fault_seconds(&self) -> i64 {
+        let (world, mut seconds) =
+            (self.world(vec![json!({"name": "fault", "inject": {"template": self.template}})]), 0);
+        self.simulate(world, |world, _| {
+            for key in world.status().live_steps().into_iter().filter(|key| key.step == "fault") {
+                let step = world.step("fault");
+                let (start, end) = (step.started_at.unwrap(), step.stop_requested_at.unwrap_or(world.now + HOUR));
+                seconds = (end - start).num_seconds();
+                world.report_fault(key, start..end, json!({"peers": "db:5432"}));
+            }
+        });
+        seconds
+    }
+
+    fn judge_after(&self, seconds: i64) -> Vec<Finding> {
+        results(self.run_for(seconds))
+    }
+
     fn judge(&self) -> Vec<Finding> {
         results(self.run_for(END - START))
     }
@@ -250,6 +269,57 @@ fn only_connection_whose_traffic_stays_away_is_stopped_consumer() {
     ];
     for (index, (calls, expected)) in cases.into_iter().enumerate() {
         assert_eq!(ids(&service(calls).judge()), expected, "case {index}");
+    }
+}
+
+#[test]
+fn connections_stay_dead_only_while_pod_waits_on_one() {
+    let cases: [(Connections, _); 2] = [
+        (|second| if second <= START { busy(2, 100) } else { silent(2, 1) }, 75..82),
+        (|second| if (START + 1..START + 30).contains(&second) { silent(2, 1) } else { busy(2, 100) }, 28..38),
+    ];
+    for (calls, expected) in cases {
+        let template = network("Dead", &json!({"load": "users", "examine": true}));
+        let pod = Pod { template, requests: Some(|it| (it == START + 10).then_some(cause::TIMEOUT)), ..service(calls) };
+        let seconds = pod.fault_seconds();
+        assert!(expected.contains(&seconds), "{seconds}");
+    }
+}
+
+/// Returns a pod whose requests pause for 5 minutes with the start of its fault.
+fn idle(requests: Requests) -> Pod {
+    let mut template = network("Dead", &json!({"load": "users", "examine": true, "pause": "5m"}));
+    template["network"]["idleFor"] = "4m".into();
+    Pod { template, requests: Some(requests), ..service(|_| busy(2, 100)) }
+}
+
+#[test]
+fn only_requests_that_fail_after_idle_time_show_stale_connections() {
+    const RESUMED: i64 = START + 300;
+    let cases: [(Requests, &str); 4] = [
+        (|_| None, ""),
+        // The load sends nothing in that time.
+        (|second| (START + 10..RESUMED).contains(&second).then_some("HTTP503"), ""),
+        (|second| (second == RESUMED + 3).then_some("HTTP503"), "stale-connections/db:5432"),
+        (|second| (second == RESUMED + 11).then_some(cause::TIMEOUT), "stale-connections/db:5432"),
+    ];
+    for (index, (requests, expected)) in cases.into_iter().enumerate() {
+        assert_eq!(ids(&idle(requests).judge_after(600)), expected, "case {index}");
+    }
+    let hanging = idle(|second| (RESUMED..RESUMED + 150).contains(&second).then_some(cause::TIMEOUT)).judge_after(600);
+    assert!(ids(&hanging) == "no-recovery/fault" && hanging[0].fix.contains("keep-alives"), "{hanging:?}");
+}
+
+#[test]
+fn recovery_of_minutes_after_long_outage_is_warning() {
+    let recovery = json!({"load": "users", "examine": true, "timeout": "6m"});
+    let cases: [(Requests, &str); 2] = [
+        (|second| (START..START + 300 + 60).contains(&second).then_some("HTTP503"), ""),
+        (|second| (START..START + 300 + 200).contains(&second).then_some("HTTP503"), "slow-recovery/db:5432"),
+    ];
+    for (requests, expected) in cases {
+        let pod = Pod { template: network("Reset", &recovery), requests: Some(requests), ..service(|_| busy(2, 100)) };
+        assert_eq!(ids(&pod.judge_after(300)), expected);
     }
 }
 

@@ -20,7 +20,11 @@ fn spec(template: &Value) -> Value {
 /// Returns a world whose fault has just started, and whose requests then fail for some seconds.
 fn start(connections: &str, failing_seconds: i64) -> World {
     let template = json!({"network": {"outgoing": true, "connections": connections}, "recovery": {"load": "shop"}});
-    let mut world = World::new(spec(&template));
+    start_with(&template, failing_seconds)
+}
+
+fn start_with(template: &Value, failing_seconds: i64) -> World {
+    let mut world = World::new(spec(template));
     while world.started_steps.is_empty() {
         if !world.reconcile() {
             world.advance_time();
@@ -113,6 +117,25 @@ fn dead_connections_end_with_recovery_and_their_reset_cures_nothing() {
         "{}",
         status.message
     );
+}
+
+#[test]
+fn spared_pod_does_not_hide_target_that_fails_once_it_is_ready_again() {
+    let target = json!({"selector": {}, "order": "Oldest", "skip": 1});
+    let network = json!({"outgoing": true, "connections": "Stall"});
+    for (failing_seconds, expected) in [(0, RunPhase::Succeeded), (3_600, RunPhase::Failed)] {
+        let mut world = start_with(&json!({"target": target, "network": network, "recovery": {"load": "shop"}}), 10);
+        world.advance_seconds(15);
+        let fault = world.downtime.clone();
+        revert(&mut world, 1);
+        world.advance_seconds(30);
+        world.downtime = fault;
+        revert_again(&mut world);
+        // The Service needs a moment to send requests to the ready pod.
+        let routed_at = world.now + TimeDelta::seconds(2);
+        world.downtime = Some(routed_at..routed_at + TimeDelta::seconds(failing_seconds));
+        assert_eq!(world.run_for(HOUR).phase, expected);
+    }
 }
 
 #[test]

@@ -36,6 +36,8 @@ struct Service {
     /// Number of seconds for which the memory grows by 1 MiB each.
     grows_for: i64,
     fails_on_warnings: bool,
+    /// Duration of the outage in seconds.
+    seconds: i64,
 }
 
 const TOLERANT: Service = Service {
@@ -44,6 +46,7 @@ const TOLERANT: Service = Service {
     unready_after: None,
     grows_for: 0,
     fails_on_warnings: false,
+    seconds: OUTAGE,
 };
 
 thread_local! {
@@ -55,7 +58,7 @@ fn edit_tick(tick: &mut soak_analysis::load::Tick) {
     let Some((service, start)) = FAULT.get() else { return };
     let second = (tick.from - start.timestamp_millis()).div_euclid(1_000);
     let (failures, cause) = match service.requests {
-        _ if !(0..OUTAGE).contains(&second) => return,
+        _ if !(0..service.seconds).contains(&second) => return,
         _ if service.unready_after.is_some_and(|after| second >= after) => (RATE, cause::CONNECTION_REFUSED),
         Requests::Fail | Requests::FailLate => (RATE, "HTTP503"),
         Requests::TimeOut => (RATE, cause::TIMEOUT),
@@ -117,7 +120,7 @@ impl Service {
         FAULT.set(Some((self, start)));
         let seconds = (world.now - start).num_seconds();
         let is_stopped = world.step("fault").state == StepState::Stopping;
-        if is_stopped || self.connections == "Reset" && seconds >= OUTAGE {
+        if is_stopped || self.connections == "Reset" && seconds >= self.seconds {
             ended_after.get_or_insert(seconds);
         }
         let (since, message) = (Some(start), String::new());
@@ -182,6 +185,12 @@ fn unready_pods_fail_run_only_if_their_requests_succeeded() {
     let (has_failed, requests, errors, _) = Service { requests: Requests::Fail, ..removed }.judge();
     let has_latency = matches!(requests, RequestEffect::Fail { seconds, .. } if (0.001..0.003).contains(&seconds));
     assert!(!has_failed && errors.is_empty() && has_latency, "{requests:?}");
+}
+
+#[test]
+fn long_outage_still_knows_requests_before_pods_got_unready() {
+    let removed = Service { unready_after: Some(14), seconds: 300, ..TOLERANT };
+    assert_eq!(removed.judge().2, "removed-by-probe/cache:6379");
 }
 
 #[test]

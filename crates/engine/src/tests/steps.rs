@@ -784,3 +784,17 @@ fn background_pod_that_was_killed_before_its_stop_fails() {
     world.advance_seconds(1);
     world.check_failure("NonZeroExit: work: step load");
 }
+
+#[test]
+fn sleep_ends_with_its_condition_or_else_with_its_duration() {
+    for (until, expected) in [("elapsedSeconds >= 50", 30..=32), ("elapsedSeconds >= 5", 0..=0), ("false", 60..=60)] {
+        let first = json!({"name": "first", "sleep": {"duration": "20s"}});
+        let rest = json!({"name": "rest", "sleep": {"duration": "1m", "until": until}});
+        let mut world =
+            World::new(spec_with_steps(json!([first, rest, {"name": "last", "sleep": {"duration": "1h"}}])));
+        world.advance_seconds(120);
+        let step = world.step("rest");
+        let seconds = (step.finished_at.unwrap() - step.started_at.unwrap()).num_seconds();
+        assert!(step.state == StepState::Succeeded && expected.contains(&seconds), "{until}: {seconds}");
+    }
+}

@@ -65,8 +65,8 @@ impl<'a> Table<'a> {
 
     fn row(&self, part: &PlannedPart) -> Option<Part> {
         use ExperimentKind::{
-            Abort, BadNetwork, Burst, ConnectAndClose, Crash, DeadConnections, Hang, Kill, Lifecycle, Outage,
-            ReplaceDependency, Reset, Restart, Stall, UnknownPaths,
+            Abort, BadNetwork, Burst, ConnectAndClose, Crash, DeadConnections, Hang, IdleConnections, Kill, Lifecycle,
+            Outage, ReplaceDependency, Reset, Restart, Stall, UnknownPaths,
         };
         match part.kind {
             PartKind::Steady
@@ -80,6 +80,7 @@ impl<'a> Table<'a> {
                 Stall | Reset | DeadConnections | BadNetwork | Burst | Abort | ConnectAndClose | UnknownPaths
                 | ReplaceDependency,
             ) => self.fault(part),
+            PartKind::Experiment(IdleConnections) => self.idle_connections(part),
             PartKind::Experiment(Crash) => self.crash(),
             PartKind::Experiment(Restart | Kill) => self.replacement(part.kind),
             // These have a row only for a problem. The dependencies have their own table.
@@ -371,6 +372,24 @@ impl<'a> Table<'a> {
             (_, Some(seconds)) => row(kind, Mark::Ok, format!("{start}recovered in {}", whole_seconds(seconds))),
             (_, None) => return None,
         })
+    }
+
+    /// Returns the row of the idle time. A service that leaves no connection to die has done it right.
+    fn idle_connections(&self, part: &PlannedPart) -> Option<Part> {
+        let own = self.fault(part)?;
+        if own.mark != Mark::Ok {
+            return Some(own);
+        }
+        let effect = &self.steps(part.kind).last()?.experiment().effect;
+        let result = match (&effect.peers, effect.stale_requests) {
+            (_, Some(_)) if !self.is_final() => return None,
+            (_, Some(lost)) => format!("lost {}, which the test allows", counted(lost, "request")),
+            (Some(peers), None) => {
+                format!("{}, connections died, but no request failed", text::cut(peers, MAX_DEPENDENCIES))
+            }
+            (None, None) => "no connection was silent for long enough to die".into(),
+        };
+        Some(row(part.kind, Mark::Ok, result))
     }
 
     /// Returns the row of the crash under load, and of the one during an outage.

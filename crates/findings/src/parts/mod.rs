@@ -75,6 +75,8 @@ pub(crate) fn origin(run: &Run<'_>, finding: &Finding) -> Option<PartKind> {
         | Kind::RemovedByProbe
         | Kind::GrowingQueue
         | Kind::HungRequests
+        | Kind::StaleConnections
+        | Kind::SlowRecovery
         | Kind::BlockingDependency
         | Kind::StoppedConsumer
         | Kind::ShortKeepAlive
@@ -147,6 +149,8 @@ pub(crate) fn find_cheapest(run: &Run<'_>, finding: &Finding) -> Option<PartKind
         | Kind::RemovedByProbe
         | Kind::GrowingQueue
         | Kind::HungRequests
+        | Kind::StaleConnections
+        | Kind::SlowRecovery
         | Kind::BlockingDependency
         | Kind::StoppedConsumer
         | Kind::LogMatch

@@ -20,6 +20,8 @@ pub(super) const fn describe(kind: FindingKind) -> Option<&'static str> {
         FindingKind::DuplicateWrite => "some are stored twice",
         FindingKind::DelayedWrite => "some can't be read at once",
         FindingKind::GrowingQueue => "the memory keeps growing",
+        FindingKind::StaleConnections => "requests failed on dead connections",
+        FindingKind::SlowRecovery => "the recovery is slow",
         FindingKind::HungRequests => "requests hang",
         FindingKind::BlockingDependency => "an optional dependency blocks requests",
         FindingKind::StoppedConsumer => "a connection never returned",

@@ -17,7 +17,9 @@ mod oversized_heap;
 mod readiness;
 mod short_keep_alive;
 mod slow_leak;
+mod slow_recovery;
 mod slow_start;
+mod stale_connections;
 mod stopped_consumer;
 #[cfg(test)]
 mod tests;
@@ -93,7 +95,7 @@ pub(crate) struct Explanation {
     pub(crate) fix: String,
 }
 
-static RULES: [Rule; 18] = [
+static RULES: [Rule; 20] = [
     Rule { kind: FindingKind::LostWrite, level: Level::Error, check: Check::Load(wrong_writes::lost) },
     Rule { kind: FindingKind::DuplicateWrite, level: Level::Error, check: Check::Load(wrong_writes::duplicated) },
     Rule { kind: FindingKind::DelayedWrite, level: Level::Warning, check: Check::Load(wrong_writes::delayed) },
@@ -101,6 +103,8 @@ static RULES: [Rule; 18] = [
     Rule { kind: FindingKind::WrongResponse, level: Level::Error, check: Check::Load(wrong_responses::stays_empty) },
     Rule { kind: FindingKind::EmptySuccess, level: Level::Warning, check: Check::Load(wrong_responses::empty_success) },
     Rule { kind: FindingKind::RemovedByProbe, level: Level::Error, check: Check::Fault(readiness::check) },
+    Rule { kind: FindingKind::StaleConnections, level: Level::Error, check: Check::Fault(stale_connections::check) },
+    Rule { kind: FindingKind::SlowRecovery, level: Level::Warning, check: Check::Fault(slow_recovery::check) },
     Rule { kind: FindingKind::GrowingQueue, level: Level::Warning, check: Check::Fault(growing_queue::check) },
     Rule { kind: FindingKind::HungRequests, level: Level::Warning, check: Check::Fault(hung_requests::check) },
     Rule {

@@ -11,7 +11,7 @@ use soak_api::findings::LostConnections;
 pub(super) fn check(run: &Run<'_>) -> Option<(Claim, Place)> {
     let LostConnections { dependency, before, after, fault, since, .. } = run.incidents.lost_connections.first()?;
     let message = format!(
-        "a consumer or a subscription has probably stopped: since {}, each pod has only {} of its {} to {dependency}, and their traffic hasn't returned within a minute",
+        "a consumer or a subscription has probably stopped: since {}, each pod with that fault has only {} of its {} to {dependency}, and their traffic hasn't returned within a minute",
         words::title(&run.fault(fault)),
         count(*after),
         counted((*before).into(), "busy connection"),

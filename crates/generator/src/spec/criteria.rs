@@ -93,7 +93,7 @@ impl Builder<'_> {
     /// Returns the phases in which even a flawless program loses requests.
     fn excused_phases(&self) -> Vec<&'static str> {
         let design = self.design;
-        let mut phases = fault_phases::names(&design.faults);
+        let mut phases = fault_phases::names(design);
         let replacements = design.faults.restart.into_iter().chain(design.faults.kill);
         phases.extend(replacements.filter(|_| design.outage().is_some()).map(Experiment::name));
         if design.rollout_outage().is_some() {
@@ -148,7 +148,7 @@ impl Builder<'_> {
             "The log is read each second. A single burst of errors is tolerated, but not one that keeps returning.",
         );
         // Errors must occur in about one second of each minute, and in more than five seconds.
-        let percent = 500_u64.div_ceil(self.design.times.unbroken_seconds()).max(2);
+        let percent = 500_u64.div_ceil(self.design.times.serve_seconds).max(2);
         let errors = check("repeated-errors", "monitors.errors", Statistic::FailureRate, Some(format!("{percent}%")));
         Check { during: Some(during(self.calm_phase())), ..errors }
     }
@@ -191,7 +191,7 @@ impl Builder<'_> {
     fn check_growth(&mut self) -> Check {
         let growth =
             self.design.workload.memory_limit().map_or(8.0 * MEBIBYTE, |limit| (limit / 20.0).max(4.0 * MEBIBYTE));
-        let time = Duration::from_secs(self.design.times.unbroken_seconds());
+        let time = Duration::from_secs(self.design.times.unbroken_seconds);
         let per_hour = (growth / time.as_std().as_secs_f64() * 3_600.0 / MEBIBYTE).ceil();
         let explanation =
             format!("A pod may grow by {} in {time}. A longer run allows a lower threshold.", format::bytes(growth));

@@ -1,41 +1,35 @@
-//! Phases with the faults of clients and of the network, and the calm times around them.
+//! Phases with the faults of clients and of the network.
 
 use serde_json::{Value, json};
 
 use super::{
-    Builder, INSPECTORS, LOAD, escape, outages,
-    steps::{self, calm_phase, phase, sleep},
+    Builder, INSPECTORS, LOAD, calm_phases, escape, outages,
+    steps::{self, all_of, phase, sleep},
 };
 use crate::{
     Design,
-    experiments::{Experiment, Fault},
-    faults::Faults,
-    options::OptionsExt,
-    timetable::{PAUSE_SECONDS, RECONNECT_SECONDS},
+    experiments::{BREAK_TIME, Experiment, Fault},
+    timetable::RECONNECT_SECONDS,
     traffic::Request,
 };
 use soak_api::{
-    Duration, Phase, Step, StepBody,
+    Duration, Phase, Step,
     findings::ExperimentKind,
     spec::{
         failureinjection::{Recovery, TargetOrder, TargetSelector},
         fault::{ClientBehavior, ConnectionFault},
         phase::{FaultPolicy, Repair},
-        step::{InjectStep, SleepStep},
+        step::InjectStep,
     },
     status::test_plan::PartKind,
 };
 
 const CLIENT_FAULTS: &str = "client-faults";
 const NETWORK_FAULTS: &str = "network-faults";
+const WRITE_STALLS: &str = "write-stalls";
 const FILL_POOLS: &str = "fill-pools";
-/// Duration of a stall or a reset.
-const OUTAGE: Duration = Duration::from_secs(15);
-const SHORT_STALL: Duration = Duration::from_secs(3);
 /// Time in which a queue worker must notice dead connections. With the defaults of `RabbitMQ`, its heartbeats need up to three minutes.
 const HEARTBEAT_TIME: Duration = Duration::from_secs(200);
-/// Time in which the load writes again after its pause, before the pods are replaced, in seconds.
-const WRITE_SECONDS: u64 = 15;
 const EXPLANATION: [&str; 4] = [
     "After each fault, the load must be back to normal within 90 s, and the monitor `pods` compares what the pods hold with the time before.",
     "Requests may fail during a fault, and the pods may log errors that they survive. You can delete any of these steps.",
@@ -44,69 +38,70 @@ const EXPLANATION: [&str; 4] = [
 ];
 
 /// Returns the names of the phases in which requests may fail because of a fault.
-pub(super) fn names(faults: &Faults) -> Vec<&'static str> {
+pub(super) fn names(design: &Design<'_>) -> Vec<&'static str> {
+    let faults = &design.faults;
     let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
     let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
     repeated
+        .chain((!faults.write_stalls.is_empty()).then_some(WRITE_STALLS))
         .chain(faults.outage.map(|_| outages::PHASE))
+        .chain(faults.idle.map(Experiment::name))
+        .chain(
+            (!faults.repeated.is_empty() && (design.inspects() || design.can_miss_data())).then_some(calm_phases::CALM),
+        )
         .chain(faults.late().map(Experiment::name))
         .chain(faults.refill().map(|_| FILL_POOLS))
+        .chain(faults.can_break_requests().then_some(calm_phases::RECONNECT))
         .collect()
 }
 
 impl Builder<'_> {
-    /// Returns the phases. `first` and `last` are the conditions for these cycles.
-    pub(super) fn fault_phases(&mut self, first: Option<&String>, last: Option<&String>) -> Vec<Phase> {
-        let Design { faults, times, .. } = self.design;
-        for (name, line) in names(faults).first().into_iter().flat_map(|name| EXPLANATION.map(|line| (name, line))) {
+    /// Returns the phases up to the pause of the load. `last` is the condition for the last cycle.
+    pub(super) fn fault_phases(&mut self, last: Option<&String>) -> Vec<Phase> {
+        let faults = &self.design.faults;
+        for (name, line) in names(self.design).first().into_iter().flat_map(|name| EXPLANATION.map(|line| (name, line)))
+        {
             self.comment(&format!("phases/{name}"), line);
         }
         let mut all = Vec::from_iter(self.fault_phase(CLIENT_FAULTS, &faults.clients()));
-        if times.rest_seconds > 0 {
-            self.comment(
-                "phases/rest",
-                "Shows whether the pods release what the clients have left, and lets a leak grow before a broken connection can clear it.",
-            );
-            all.push(calm_phase("rest", first, times.rest_seconds));
-        }
-        if let Some(mut network) = self.fault_phase(NETWORK_FAULTS, &faults.network()) {
-            self.comment(
-                "phases/network-faults/steps/reconnect",
-                "A few more requests can meet a connection that these faults have broken.",
-            );
-            self.add_short_stalls(&mut network, first);
-            network.steps.push(sleep("reconnect", RECONNECT_SECONDS));
+        let mut network = self.fault_phase(NETWORK_FAULTS, &faults.network());
+        if let Some(mut network) = network.take_if(|_| faults.spares_pod) {
+            self.comment("phases/network-faults", "These leave the oldest pod out, so that its leaks can grow.");
+            network.steps.push(sleep(calm_phases::RECONNECT, RECONNECT_SECONDS));
             all.push(network);
         }
-        all.extend(self.outages(first));
+        all.extend(self.rest());
+        all.extend(network.map(|network| Phase { when: last.cloned(), ..network }));
+        // No request may fail in the spare time, so it can't follow a fault of the network at once.
+        let spare_time = self.spare_time(last);
+        if let Some(network) = all.last_mut().filter(|_| spare_time.is_some() && !faults.spares_pod) {
+            network.steps.push(sleep(calm_phases::RECONNECT, RECONNECT_SECONDS));
+        }
+        all.extend(spare_time);
+        all.extend(self.write_stalls(last));
+        all.extend(self.outages(last));
+        all.extend(self.idle_time(last));
         self.add_part(PartKind::Between);
         all.extend(self.calm_end(last));
-
         all
     }
 
-    /// Adds the short stalls right after the long one, unless that has found no dependency or has failed.
-    fn add_short_stalls(&mut self, network: &mut Phase, first: Option<&String>) {
+    /// Returns the stalls of all pods for a test with writes, unless the first stall has found no dependency or has failed.
+    fn write_stalls(&mut self, last: Option<&String>) -> Option<Phase> {
         let stall = ExperimentKind::Stall.name();
-        let Some(position) = network.steps.iter().position(|step| step.name == stall) else { return };
-        let mut template = self.fault_template();
-        (template["network"], template["duration"]) = (self.network(ConnectionFault::Stall), json!(SHORT_STALL));
+        let step = |(number, duration): (u32, &Duration)| {
+            let mut template = self.fault_template();
+            (template["network"], template["duration"]) = (self.network(ConnectionFault::Stall), json!(duration));
+            steps::inject(&format!("write-{stall}-{number}"), template)
+        };
+        let steps: Vec<Step> = (1..).zip(&self.design.faults.write_stalls).map(step).collect();
+        steps.first()?;
+        self.comment(&format!("phases/{WRITE_STALLS}"), "A retry can outlast a stall, and then store its write twice.");
+        self.add_steps(PartKind::Experiment(ExperimentKind::Stall), WRITE_STALLS, &steps);
         let has_worked =
             format!("steps.{stall}.state == 'Succeeded' && has(steps.{stall}.outputs.{})", InjectStep::PEERS);
-        let when = first.into_iter().cloned().chain([has_worked]).collect::<Vec<_>>().join(" && ");
-        let step = |number| {
-            let mut step = steps::inject(&format!("short-{stall}-{number}"), template.clone());
-            step.body.when = Some(when.clone());
-            step
-        };
-        let steps: Vec<Step> = (1..=self.design.faults.short_stalls).map(step).collect();
-        self.comment(
-            &format!("phases/{NETWORK_FAULTS}/steps/short-{stall}-1"),
-            "A retry can outlast a short stall, and then store its write twice.",
-        );
-        self.add_steps(PartKind::Experiment(ExperimentKind::Stall), NETWORK_FAULTS, &steps);
-        let later = network.steps.split_off(position + 1);
-        network.steps.extend(steps.into_iter().chain(later));
+        let when = all_of(last.cloned().into_iter().chain([has_worked]));
+        Some(Phase { on_not_recovered: self.repair(), ..phase(WRITE_STALLS, when.as_ref(), steps) })
     }
 
     /// Returns the phase with the burst before the restart. A burst that has caused a finding doesn't occur again.
@@ -116,11 +111,11 @@ impl Builder<'_> {
             &format!("phases/{FILL_POOLS}"),
             "Another burst fills the pools, because old and new pods need their connections at the same time.",
         );
-        let when = format!("{} && steps.{}.state == 'Succeeded'", last?, burst.name());
+        let when = all_of(last.cloned().into_iter().chain([format!("steps.{}.state == 'Succeeded'", burst.name())]));
         let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst) };
         Some(self.part(
             PartKind::SecondBurst,
-            Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, Some(&when), vec![step]) },
+            Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, when.as_ref(), vec![step]) },
         ))
     }
 
@@ -175,6 +170,10 @@ impl Builder<'_> {
         match fault.fault {
             Fault::Connections(connections) => {
                 template["network"] = self.network(connections);
+                if self.design.faults.spares_pod {
+                    (template["target"]["skip"], template["target"]["count"]) =
+                        (1.into(), self.design.network_targets().into());
+                }
                 // Dead connections last until the load has recovered.
                 if connections == ConnectionFault::Dead {
                     template["recovery"]["examine"] = true.into();
@@ -183,7 +182,7 @@ impl Builder<'_> {
                             json!(self.design.options.recovery_timeout.unwrap_or(HEARTBEAT_TIME));
                     }
                 } else {
-                    template["duration"] = json!(OUTAGE);
+                    template["duration"] = json!(BREAK_TIME);
                 }
             }
             Fault::Clients(behavior) => template["clients"] = self.clients(behavior, fault.sends_request()),
@@ -211,42 +210,5 @@ impl Builder<'_> {
             clients["https"] = true.into();
         }
         clients
-    }
-
-    fn calm_end(&mut self, when: Option<&String>) -> Option<Phase> {
-        let (end, inspects) = (self.design.times.calm_end, self.design.inspects());
-        let can_miss_data = self.design.checks_responses() && !self.design.faults.network().is_empty()
-            || self.design.writes().is_some();
-        let reasons = [
-            inspects.then(|| "monitors.pods.suspects > 0".to_owned()),
-            can_miss_data.then(|| format!("loads.{LOAD}.missesData")),
-        ];
-        let reasons: Vec<String> = reasons.into_iter().flatten().collect();
-        if end.is_optional && reasons.is_empty() {
-            return None;
-        }
-        self.comment(
-            "phases/calm/steps/calm",
-            "A timeout can still release what the faults have left, or clear a cache.",
-        );
-        let mut calm = sleep("calm", end.seconds);
-        calm.body.when = end.is_optional.then(|| reasons.join(" || "));
-        self.comment(
-            "phases/calm/steps/no-requests",
-            "Fails the run if a container spins: it keeps using most of a core without any request.",
-        );
-        let pause = SleepStep { duration: Duration::from_secs(PAUSE_SECONDS), pause_loads: true };
-        let pause = steps::step("no-requests", StepBody { sleep: Some(pause.into()), ..StepBody::default() });
-        let finds_spins = inspects && !self.design.options.ignores("cpu");
-        if finds_spins {
-            self.add_steps(PartKind::Idle, "calm", std::slice::from_ref(&pause));
-        }
-        self.comment(
-            "phases/calm/steps/write-again",
-            "The pause has ended all writes, and the new pods must find some from the old ones.",
-        );
-        let write = (finds_spins && self.design.writes().is_some() && self.design.faults.replaces_pods())
-            .then(|| sleep("write-again", WRITE_SECONDS));
-        Some(phase("calm", when, [calm].into_iter().chain(finds_spins.then_some(pause)).chain(write).collect()))
     }
 }

@@ -4,9 +4,9 @@ use serde_json::json;
 
 use super::{
     Builder, escape, refer_to,
-    steps::{self, IS_READY, phase, sleep},
+    steps::{self, IS_READY, phase},
 };
-use crate::{experiments::Experiment, timetable::RECONNECT_SECONDS};
+use crate::experiments::Experiment;
 use soak_api::{
     Duration, Phase, Step,
     findings::{Dependency, ExperimentKind},
@@ -29,12 +29,11 @@ impl Builder<'_> {
         for fault in self.design.faults.late() {
             let name = fault.name();
             self.comment(&format!("phases/{name}/steps/{name}"), fault.description);
-            let mut steps = if fault.kind == ExperimentKind::Crash {
+            let steps = if fault.kind == ExperimentKind::Crash {
                 self.crashes(fault)
             } else {
                 Vec::from_iter(self.replace_dependency(fault))
             };
-            steps.push(sleep("reconnect", RECONNECT_SECONDS));
             let phase = Phase { on_not_recovered: self.repair(), ..phase(name, when, steps) };
             all.push(self.part(PartKind::Experiment(fault.kind), phase));
         }

@@ -15,8 +15,8 @@ use soak_api::{
         connection::{KeyRef, RequestHeader, Tls, ValueSource},
         load::{
             self, GrpcLoad, GrpcRequest, HttpLoad, K6Load, Load, LoadAuth, LoadRequest, LoadSpec, LocustLoad,
-            MAX_CONNECTION_RATE, OAuth2, Protocol, RandomRange, TcpLoad, TcpRequest, Variable, WriteRequest, Writes,
-            default_resources,
+            MAX_CONNECTION_RATE, OAuth2, Protocol, RandomRange, Stage, TcpLoad, TcpRequest, Variable, WriteRequest,
+            Writes, default_resources,
         },
     },
 };
@@ -29,6 +29,8 @@ const ANY_STATUS: [u16; 13] = [200, 204, 301, 302, 303, 307, 308, 400, 401, 403,
 const SUCCESS_STATUS: [u16; 6] = [200, 201, 202, 204, 206, 304];
 const ANY_GRPC_STATUS: [&str; 5] = ["OK", "NotFound", "PermissionDenied", "Unimplemented", "Unauthenticated"];
 const LOCUST_USERS: u32 = 10;
+/// Time at the start of a round that covers its faults, in seconds.
+const PEAK_SECONDS: u64 = 280;
 
 impl Builder<'_> {
     pub(super) fn load(&mut self) -> Option<Load> {
@@ -104,7 +106,7 @@ impl Builder<'_> {
         });
         let (headers, address): (Vec<RequestHeader>, _) = (secret_headers.collect(), escape(&traffic.address));
         let workers = Some(self.design.workers()).filter(|workers| *workers > 1);
-        let mut spec = LoadSpec { rate: Some(*rate), workers, ..LoadSpec::default() };
+        let mut spec = LoadSpec { rate: Some(*rate), stages: self.waves(), workers, ..LoadSpec::default() };
         match &traffic.request {
             Request::Http { requests, is_http2, headers: of_probe } => {
                 let writes = self.writes(traffic);
@@ -146,6 +148,16 @@ impl Builder<'_> {
             }
         }
         spec
+    }
+
+    /// Returns the stages of a long test. The load has its full rate during the faults of each round, and falls in the rest.
+    fn waves(&mut self) -> Vec<Stage> {
+        let Design { times, rate, .. } = self.design;
+        let Some(low) = self.design.low_rate() else { return Vec::new() };
+        self.comment("loads/users/stages", "The load falls and rises again, so that pools shrink and grow.");
+        let slope = (times.unbroken_seconds / times.waves() - PEAK_SECONDS) / 2;
+        let stage = |(rate, seconds)| Stage { rate, duration: Duration::from_secs(seconds) };
+        (0..times.waves()).flat_map(|_| [(*rate, PEAK_SECONDS), (low, slope), (*rate, slope)]).map(stage).collect()
     }
 
     fn writes(&mut self, traffic: &Traffic) -> Option<Writes> {

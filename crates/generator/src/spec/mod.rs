@@ -2,12 +2,13 @@
 //!
 //! This folder may use the design and everything that it consists of.
 
+mod calm_phases;
 mod criteria;
 mod fault_phases;
 mod late_faults;
 mod load;
 mod monitors;
-mod outages;
+pub(crate) mod outages;
 mod phases;
 mod release_phases;
 mod steps;
@@ -100,14 +101,9 @@ impl Builder<'_> {
         refer_to(self.design.workload)
     }
 
-    fn failure_policy(&mut self) -> FailurePolicy {
-        let Design { options, release, faults, .. } = self.design;
-        let has_later_cycles = release.is_some() && !faults.repeated.is_empty();
-        if has_later_cycles {
-            self.comment("failurePolicy", "Later cycles must not continue a release that has failed.");
-        }
-        let (stop_on_failure, stop_on_finding) = (options.fail_fast || has_later_cycles, options.fail_fast);
-        FailurePolicy { stop_on_failure, stop_on_finding, ..FailurePolicy::default() }
+    fn failure_policy(&self) -> FailurePolicy {
+        let stops = self.design.options.fail_fast;
+        FailurePolicy { stop_on_failure: stops, stop_on_finding: stops, ..FailurePolicy::default() }
     }
 
     fn evidence(&mut self) -> EvidenceSpec {

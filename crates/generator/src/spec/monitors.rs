@@ -116,7 +116,7 @@ impl Builder<'_> {
             self.comment("monitors/pods/podLeaks/lifecycle", fault.description);
         }
         // A heap has a sample in every second interval. A short run needs twice as many as a decision does, because inspectors can start late.
-        let lifetime = times.unbroken_seconds() + if release.is_some() { WARM_UP_SECONDS } else { 0 };
+        let lifetime = times.unbroken_seconds + if release.is_some() { WARM_UP_SECONDS } else { 0 };
         let interval = (lifetime < 250).then(|| Duration::from_secs((lifetime / 50).max(1)));
         let pods = PodLeaksMonitor {
             selector: workload.pods.selector.clone(),
@@ -178,7 +178,7 @@ impl Builder<'_> {
             owner: Some(workload.owner()),
             namespace: None,
         };
-        let interval = Some(Duration::from_secs((times.unbroken_seconds() / 24).clamp(5, 60)));
+        let interval = Some(Duration::from_secs((times.unbroken_seconds / 24).clamp(5, 60)));
         Monitor { interval, pod_usage: Some(pods), ..named("usage") }
     }
 
@@ -204,7 +204,7 @@ impl Builder<'_> {
         let monitor = |name, logs| Monitor { pod_logs: Some(logs), ..named(name) };
         // A program may give up while it starts during an outage.
         let crash = Vec::from_iter(faults.crash.map(Experiment::name));
-        let mut all = match super::criteria::outside(&fault_phases::names(faults)) {
+        let mut all = match super::criteria::outside(&fault_phases::names(self.design)) {
             None => vec![monitor("logs", search(&[&[PANIC], &FATAL, &STACK_TRACES], AlertPolicy::FailCycle))],
             outside => vec![
                 monitor(

@@ -1,14 +1,14 @@
-//! Phase in which each dependency fails alone. An earlier fault finds the dependencies, so its steps select them by their rank.
+//! Phases in which each dependency fails alone, and in which idle connections die. An earlier fault finds the dependencies and ranks them.
 
 use serde_json::{Value, json};
 
 use super::{
     Builder,
-    steps::{self, phase, sleep},
+    steps::{self, phase},
 };
 use crate::{
     Design,
-    timetable::{IDLE_OUTAGE_SECONDS, MAX_OUTAGE_SECONDS, RECONNECT_SECONDS},
+    timetable::{LONG_OUTAGE_SECONDS, NAT_SECONDS},
 };
 use soak_api::{
     Duration, Phase, Reason, Step,
@@ -18,12 +18,20 @@ use soak_api::{
 };
 
 pub(super) const PHASE: &str = "outages";
+/// Duration of the short outage of a dependency without recent traffic, in seconds. Many caches keep their entries for a minute.
+pub(crate) const IDLE_OUTAGE_SECONDS: u64 = 70;
+/// Duration up to which a short outage continues while the memory grows, in seconds.
+pub(crate) const MAX_OUTAGE_SECONDS: u64 = 100;
+/// Time in which a service must recover from a long outage. Common back-offs reach five minutes.
+pub(crate) const LONG_RECOVERY: Duration = Duration::from_secs(360);
+/// Time that the step of a long outage can need for its helpers, in seconds.
+const HELPER_SECONDS: u64 = 900;
 /// Time for which an optional dependency hangs. Its second half lies beyond the timeout of the first requests.
 const HANG_TIME: Duration = Duration::from_secs(20);
 
 impl Builder<'_> {
-    /// Returns the phase, if the soak has it. `first` is the condition for the first cycle.
-    pub(super) fn outages(&mut self, first: Option<&String>) -> Option<Phase> {
+    /// Returns the phase, if the soak has it. `last` is the condition for the last cycle.
+    pub(super) fn outages(&mut self, last: Option<&String>) -> Option<Phase> {
         let Design { faults, times, .. } = self.design;
         let (fault, scout) = faults.outage.zip(faults.scout())?;
         let path = format!("phases/{PHASE}");
@@ -31,7 +39,7 @@ impl Builder<'_> {
         self.comment(&path, format!("The step {} has ranked them by their traffic.", scout.name()));
         let outputs = format!("steps.{}.outputs", scout.name());
         let exists = |rank| format!("has({outputs}.{})", Dependency::port_output(rank));
-        let mut conditions = Vec::from_iter(first.cloned());
+        let mut conditions = Vec::from_iter(last.cloned());
         conditions.push(exists(1));
         // An outage is a longer reset, so it would only repeat that finding.
         let reset = faults.repeated.iter().find(|it| it.kind == ExperimentKind::Reset);
@@ -42,20 +50,32 @@ impl Builder<'_> {
             let hang = self.hang(&step.name, &outputs, rank);
             [step, hang]
         };
-        let mut steps: Vec<Step> = (1..=times.outages.count).flat_map(step).collect();
+        let steps: Vec<Step> = (1..=times.outages.count).flat_map(step).collect();
         self.comment(&format!("{path}/steps/hang-1"), "If the requests do without that server, it also hangs alone.");
         self.add_steps(PartKind::Experiment(fault.kind), PHASE, &steps);
-        steps.push(sleep("reconnect", RECONNECT_SECONDS));
         let on_not_recovered = self.repair();
         Some(Phase { on_not_recovered, ..phase(PHASE, Some(&conditions.join(" && ")), steps) })
     }
 
     fn outage(&self, name: &str, outputs: &str, rank: u64) -> Step {
-        let [usual, long] = [self.design.times.outages.seconds, IDLE_OUTAGE_SECONDS].map(Duration::from_secs);
-        let duration = format!("${{has({outputs}.{}) ? '{long}' : '{usual}'}}", Dependency::idle_output(rank));
+        let Design { times, options, .. } = self.design;
         let mut template = self.fault_template();
         template["network"] = self.one_dependency(ConnectionFault::Reset, outputs, rank);
         template["recovery"]["examine"] = true.into();
+        if times.is_long {
+            let share = format!("{} / int({outputs}.{})", times.outages.seconds, Dependency::COUNT);
+            let duration = Value::from(format!("${{math.least({LONG_OUTAGE_SECONDS}, {share})}}s"));
+            let timeout = options.recovery_timeout.map_or(LONG_RECOVERY, |own| own.max(LONG_RECOVERY));
+            // With a minimum, the run can end an outage that endangers the node.
+            (template["duration"], template["recovery"]["minDuration"]) = (duration.clone(), duration);
+            template["recovery"]["timeout"] = json!(timeout);
+            let mut step = steps::inject(name, template);
+            let seconds = timeout.as_std().as_secs().saturating_add(LONG_OUTAGE_SECONDS + HELPER_SECONDS);
+            step.body.timeout = Some(Duration::from_secs(seconds));
+            return step;
+        }
+        let [usual, long] = [times.outages.seconds, IDLE_OUTAGE_SECONDS].map(Duration::from_secs);
+        let duration = format!("${{has({outputs}.{}) ? '{long}' : '{usual}'}}", Dependency::idle_output(rank));
         if self.design.inspects() {
             template["duration"] = json!(Duration::from_secs(MAX_OUTAGE_SECONDS));
             template["recovery"]["minDuration"] = duration.into();
@@ -63,6 +83,22 @@ impl Builder<'_> {
             template["duration"] = duration.into();
         }
         steps::inject(name, template)
+    }
+
+    /// Returns the phase without requests, in which connections die. `last` is the condition for the last cycle.
+    pub(super) fn idle_time(&mut self, last: Option<&String>) -> Option<Phase> {
+        let Design { faults, times, .. } = self.design;
+        let fault = faults.idle?;
+        let name = fault.name();
+        self.comment(&format!("phases/{name}"), fault.description);
+        let mut template = self.fault_template();
+        template["network"] = self.network(ConnectionFault::Dead);
+        template["network"]["idleFor"] = json!(Duration::from_secs(NAT_SECONDS));
+        template["recovery"]["examine"] = true.into();
+        template["recovery"]["pause"] = json!(Duration::from_secs(times.idle_seconds));
+        let steps = vec![steps::inject(name, template)];
+        self.add_steps(PartKind::Experiment(fault.kind), name, &steps);
+        Some(Phase { on_not_recovered: self.repair(), ..phase(name, last, steps) })
     }
 
     /// Returns the step in which a dependency hangs, if the requests have succeeded during the step with its `outage`.

@@ -6,7 +6,7 @@ use super::{
     Builder, LOAD, escape,
     steps::{self, IS_READY, calm_phase, phase, sleep},
 };
-use crate::{Design, WorkloadKind, neighbors::OwnService};
+use crate::{Design, WorkloadKind, experiments::Experiment, neighbors::OwnService};
 use soak_api::{
     Duration, Phase, Step,
     findings::ExperimentKind,
@@ -55,8 +55,8 @@ impl Builder<'_> {
 
     pub(super) fn phases(&mut self) -> Vec<Phase> {
         let Design { release, faults, times, .. } = self.design;
-        // Only the faults repeat, so a soak without them has one cycle.
-        let in_cycle = |number: u64| (!faults.repeated.is_empty()).then(|| format!("cycle.number == {number}"));
+        // Only the rounds repeat.
+        let in_cycle = |number: u64| (times.cycles > 1).then(|| format!("cycle.number == {number}"));
         let (first, last) = (in_cycle(1), in_cycle(times.cycles));
         let (first, last) = (first.as_ref(), last.as_ref());
         let mut all = if let Some(release) = release {
@@ -66,10 +66,13 @@ impl Builder<'_> {
             vec![self.part(PartKind::Steady, calm_phase("serve", first, times.serve_seconds))]
         };
         if !faults.repeated.is_empty() {
-            all.extend(self.fault_phases(first, last));
+            all.extend(self.fault_phases(last));
         }
         all.extend(self.late_faults(last));
         all.extend(self.fill_pools(last));
+        if faults.can_break_requests() {
+            all.push(self.reconnect(last));
+        }
         self.add_part(PartKind::Between);
         all.extend(self.replace_pods(last));
         if faults.lifecycle.is_some() && self.design.inspects() {
@@ -81,9 +84,8 @@ impl Builder<'_> {
         }
         if self.design.writes().is_some() {
             self.comment("phases/late-writes", "A write is only lost if it is still missing after a minute.");
-            let when =
-                last.into_iter().cloned().chain([format!("loads.{LOAD}.missesData")]).collect::<Vec<_>>().join(" && ");
-            all.push(calm_phase("late-writes", Some(&when), LATE_WRITE_SECONDS));
+            let wait = steps::sleep_while("late-writes", LATE_WRITE_SECONDS, &format!("loads.{LOAD}.missesData"));
+            all.push(phase("late-writes", last, vec![wait]));
             self.add_part(PartKind::Writes);
         }
         if self.design.checks_responses() {
@@ -107,18 +109,21 @@ impl Builder<'_> {
     fn replace_pods(&mut self, when: Option<&String>) -> Vec<Phase> {
         let (faults, outage) = (&self.design.faults, self.design.outage());
         let seconds = if self.design.is_headless() { HEADLESS_SECONDS } else { SETTLE_SECONDS };
-        let restart = faults.restart.map(|it| (it, self.restart(it.name()), sleep("old-pods-stop", seconds)));
-        let kill = faults.kill.map(|it| (it, vec![self.kill(it.name())], sleep("settle", seconds)));
+        let restart = |experiment: &Experiment| {
+            let suffixes =
+                (1..=self.design.times.restarts).map(|it| if it == 1 { String::new() } else { format!("-{it}") });
+            suffixes.flat_map(|suffix| self.restart(experiment.name(), &suffix, seconds)).collect::<Vec<Step>>()
+        };
+        let restart = faults.restart.map(|it| (it, restart(it)));
+        let kill = faults.kill.map(|it| (it, vec![self.kill(it.name()), sleep("settle", seconds)]));
         let mut all = Vec::new();
-        for (experiment, steps, pause) in restart.into_iter().chain(kill) {
+        for (experiment, steps) in restart.into_iter().chain(kill) {
             let name = experiment.name();
             self.comment(&format!("phases/{name}/steps/{name}"), experiment.description);
             if let Some(cause) = outage {
                 self.comment(&format!("phases/{name}"), format!("Requests fail in this phase, because {cause}."));
             }
-            all.push(
-                self.part(PartKind::Experiment(experiment.kind), phase(name, when, [steps, vec![pause]].concat())),
-            );
+            all.push(self.part(PartKind::Experiment(experiment.kind), phase(name, when, steps)));
         }
         if let Some(last) = faults.kill.or(faults.restart).filter(|_| outage.is_some()) {
             self.comment("phases/recovered", "The new pods must respond again.");
@@ -127,15 +132,19 @@ impl Builder<'_> {
         all
     }
 
-    /// Returns the steps of a rollout. If a tool removes its annotation, the old pods stay, so a test then evicts them.
-    fn restart(&self, name: &str) -> Vec<Step> {
-        let mut wait = steps::wait("restarted", steps::until(self.workload_ref(), IS_READY), None);
+    /// Returns the steps of a rollout, whose names end with `suffix`. If a tool removes its annotation, the old pods stay, so a test then
+    /// evicts them. The old pods get `stop_seconds` to stop.
+    fn restart(&self, name: &str, suffix: &str, stop_seconds: u64) -> Vec<Step> {
+        let [name, restarted, evict, stop, now] =
+            [name, "restarted", "evict", "old-pods-stop", "now"].map(|name| format!("{name}{suffix}"));
+        let mut wait = steps::wait(&restarted, steps::until(self.workload_ref(), IS_READY), None);
+        let stop = sleep(&stop, stop_seconds);
         if self.design.workload.kind == WorkloadKind::Rollout {
-            return steps::restart_rollout(name, self.workload_ref()).into_iter().chain([wait]).collect();
+            return vec![sleep(&now, 1), steps::restart_rollout(&name, self.workload_ref(), &now), wait, stop];
         }
-        let start = steps::restart(name, self.workload_ref(), "${cycle.number}");
+        let start = steps::restart(&name, self.workload_ref(), &format!("${{cycle.number}}{suffix}"));
         if !self.design.setting.author.has_test() {
-            return vec![start, wait];
+            return vec![start, wait, stop];
         }
         let annotations = "object.spec.template.metadata.?annotations.orValue({})";
         let value = format!("'{RESTARTED_BY}' in {annotations} && {annotations}['{RESTARTED_BY}'].startsWith(run.uid)");
@@ -143,9 +152,9 @@ impl Builder<'_> {
         let target = TargetSelector { percent: Some(100), ..self.pods() };
         let recovery = Recovery { timeout: Some(EVICTION_TIME), ..self.until_ready() };
         let mut evict =
-            steps::inject("evict", json!({"target": target, "podKill": {"oneByOne": true}, "recovery": recovery}));
-        evict.body.when = Some(format!("steps.{name}.state == 'Succeeded' && !steps.restarted.outputs.stayed"));
-        vec![start, wait, evict]
+            steps::inject(&evict, json!({"target": target, "podKill": {"oneByOne": true}, "recovery": recovery}));
+        evict.body.when = Some(format!("steps['{name}'].state == 'Succeeded' && !steps['{restarted}'].outputs.stayed"));
+        vec![start, wait, evict, stop]
     }
 
     fn until_ready(&self) -> Recovery {

@@ -24,8 +24,25 @@ pub(super) fn step(name: &str, body: StepBody) -> Step {
 }
 
 pub(super) fn sleep(name: &str, seconds: u64) -> Step {
-    let sleep = SleepStep { duration: Duration::from_secs(seconds), pause_loads: false };
+    sleep_until(name, seconds, None)
+}
+
+/// Returns a wait of at most some seconds, which ends when a condition is true.
+pub(super) fn sleep_until(name: &str, seconds: u64, until: Option<String>) -> Step {
+    let sleep = SleepStep { duration: Duration::from_secs(seconds), until, pause_loads: false };
     step(name, StepBody { sleep: Some(sleep.into()), ..StepBody::default() })
+}
+
+/// Returns a wait of at most some seconds, for as long as a condition is true.
+pub(super) fn sleep_while(name: &str, seconds: u64, condition: &str) -> Step {
+    let mut step = sleep_until(name, seconds, Some(format!("!({condition})")));
+    step.body.when = Some(condition.into());
+    step
+}
+
+/// Returns the condition that is true if some are, or `None` without any.
+pub(super) fn all_of(conditions: impl IntoIterator<Item = String>) -> Option<String> {
+    conditions.into_iter().reduce(|all, next| format!("{all} && {next}"))
 }
 
 pub(super) fn wait(name: &str, wait: WaitStep, timeout: Option<Duration>) -> Step {
@@ -55,9 +72,9 @@ pub(super) fn restart(name: &str, object_ref: ResourceRef, occasion: &str) -> St
     step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })
 }
 
-/// Returns the steps that make a Rollout evict the pods that are older than now.
-pub(super) fn restart_rollout(name: &str, object_ref: ResourceRef) -> [Step; 2] {
-    let patch = json!({"spec": {"restartAt": "${steps.now.finishedAt}"}});
+/// Returns the step that makes a Rollout evict the pods that are older than the end of an `earlier` step.
+pub(super) fn restart_rollout(name: &str, object_ref: ResourceRef, earlier: &str) -> Step {
+    let patch = json!({"spec": {"restartAt": format!("${{steps['{earlier}'].finishedAt}}")}});
     let patch = PatchStep { object_ref, patch, ..PatchStep::default() };
-    [sleep("now", 1), step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })]
+    step(name, StepBody { patch: Some(patch.into()), ..StepBody::default() })
 }

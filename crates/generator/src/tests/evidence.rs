@@ -27,23 +27,11 @@ fn load_that_cant_run_is_refused_and_printed_option_works() {
 #[test]
 fn network_faults_that_cant_run_are_refused_and_printed_options_work() {
     let denied = Workload { network_mode: NetworkMode::Impossible("of a policy".into()), ..shop() };
-    for (workload, faults, duration, expected) in [
-        (&denied, "all", None, "all,-network"),
-        (&denied, "stall,kill", None, "kill"),
-        (&denied, "network", None, "none"),
-        (&shop(), "all,-burst", Some("8m"), "all,-burst,-outage"),
-    ] {
-        let refusal = plan(workload, &with_faults(faults, duration)).unwrap_err();
+    for (faults, expected) in [("all", "all,-network"), ("stall,kill", "kill"), ("network", "none")] {
+        let refusal = plan(&denied, &with_faults(faults, None)).unwrap_err();
         assert_eq!(printed(&refusal, "--faults"), expected);
-        assert_eq!(plan(workload, &with_faults(expected, duration)).unwrap().left_out, []);
+        assert_eq!(plan(&denied, &with_faults(expected, None)).unwrap().left_out, []);
     }
-    let refusal = plan(&shop(), &with_faults("all", Some("8m"))).unwrap_err();
-    assert!(
-        plan(&shop(), &with_faults("all", Some(printed(&refusal, "use --duration"))))
-            .unwrap()
-            .faults
-            .contains(&"outage".into())
-    );
     let refusal = Soak::new(&denied, &TestOptions::default(), &test()).err().unwrap().word(Author::Manifest);
     assert!(refusal.ends_with("spec.test.faults: [all, -network]"), "{refusal}");
 }
@@ -88,6 +76,7 @@ fn each_part_has_steps_of_spec_and_options_that_repeat_it_or_leave_only_it_out()
         TestOptions::default(),
         with_faults("outage,kill", None),
         with_faults("clients,restart", Some("1h")),
+        with_faults("all", Some("1h")),
         release(Some("all")),
     ] {
         let whole = plan(&shop(), &options).unwrap();

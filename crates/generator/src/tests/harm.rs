@@ -98,10 +98,9 @@ fn faults_affect_at_most_agreed_number_of_pods() {
         let templates: Vec<&Value> = steps.filter_map(|step| Some(&step.body.inject.as_ref()?.template)).collect();
         assert!(templates.len() > 7);
         for template in templates.into_iter().filter(|it| it["podKill"].is_null()) {
-            assert_eq!(
-                (&template["target"]["count"], &template["target"]["percent"]),
-                (&json!(expected), &Value::Null)
-            );
+            let target = &template["target"];
+            let others = replicas - i32::from(target["skip"] == 1);
+            assert_eq!((&target["count"], &target["percent"]), (&json!(others.min(expected)), &Value::Null));
         }
     }
 }

@@ -39,7 +39,7 @@ fn recovery_shows_in_jobs_or_else_in_connections() {
 
 #[test]
 fn short_test_without_load_names_network_faults_as_gap_unless_they_were_asked_for() {
-    for (minutes, has_them) in [(2, false), (9, false), (20, true)] {
+    for (minutes, has_them) in [(2, false), (4, false), (9, true)] {
         let options = TestOptions { duration: Some(Duration::from_secs(60 * minutes)), ..TestOptions::default() };
         let (run, _) = generate_for(&test(), &worker(), &options);
         assert_eq!(phases(&run).contains("network-faults"), has_them);

@@ -33,7 +33,7 @@ fn cases() -> Vec<(&'static str, Workload, TestOptions)> {
     vec![
         ("defaults", shop(), TestOptions::default()),
         ("all-faults", shop(), TestOptions { ignore: vec!["heap".into()], ignore_log: vec!["^a".into()], ..all() }),
-        ("shortest", shop(), TestOptions { duration: "8m".parse().ok(), ..all() }),
+        ("shortest", shop(), TestOptions { duration: "7m".parse().ok(), ..all() }),
         ("three-hours", many, TestOptions { duration: "3h".parse().ok(), rate: Some(5_000), ..all() }),
         ("one-pod", one.clone(), TestOptions { rate: Some(2), ..all() }),
         ("gate", shop(), TestOptions { accept: vec!["price".into()], ..gate() }),
@@ -83,8 +83,7 @@ fn specs_equal_their_snapshots() {
 #[test]
 fn account_for_tests_can_execute_each_spec() {
     let granted = permissions::for_test().known;
-    // A test refuses the shortest duration, which has no outages.
-    for (name, workload, options) in cases().into_iter().filter(|(name, ..)| *name != "shortest") {
+    for (name, workload, options) in cases() {
         let workload = Workload { can_read_usage: false, ..workload };
         let spec = Soak::new(&workload, &options, &test()).unwrap().spec;
         let needed = permissions::for_run(&spec, &Plan::parse(&spec).unwrap(), &soak_expr::Scope::new());

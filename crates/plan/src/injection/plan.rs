@@ -72,6 +72,8 @@ pub struct TargetPlan {
     /// Place that all targets share.
     pub group_by: Option<Topology>,
     pub order: TargetOrder,
+    /// Number of objects at the start of that order that aren't selected.
+    pub skip: u32,
 }
 
 /// State that the system must reach: the effect of the fault, or the recovery from it.
@@ -246,6 +248,7 @@ fn parse_fault(
 
 fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, PlanError> {
     let TargetSelector {
+        skip,
         api_version,
         kind,
         namespace,
@@ -290,7 +293,11 @@ fn parse_target(target: &TargetSelector, fault: &Fault) -> Result<TargetPlan, Pl
             "requires pods that a selector, a filter or a probe selects",
         ));
     }
+    if skip.is_some() && *order != Some(TargetOrder::Oldest) {
+        return Err(PlanError::new("spec.target.skip", "requires order: Oldest"));
+    }
     Ok(TargetPlan {
+        skip: skip.unwrap_or(0),
         group_by: *group_by,
         order: order.unwrap_or_default(),
         api_version,
@@ -321,13 +328,15 @@ fn parse_effect(effect: &FaultEffect) -> Result<SystemState, PlanError> {
 }
 
 fn parse_state(recovery: &Recovery, path: &str) -> Result<SystemState, PlanError> {
-    let Recovery { load, monitor, examine, min_duration, object_ref, success_condition, probe, timeout } = recovery;
+    let Recovery { load, monitor, examine, min_duration, pause, object_ref, success_condition, probe, timeout } =
+        recovery;
     if load.is_some() {
         let problem = "requires an inject step of a run, because only the run sees its load; use probe instead";
         return Err(PlanError::new(format!("{path}.load"), problem));
     }
-    if monitor.is_some() || min_duration.is_some() {
-        let field = if monitor.is_some() { "monitor" } else { "minDuration" };
+    let of_steps =
+        [("monitor", monitor.is_some()), ("minDuration", min_duration.is_some()), ("pause", pause.is_some())];
+    if let Some((field, _)) = of_steps.into_iter().find(|(_, is_set)| *is_set) {
         return Err(PlanError::new(format!("{path}.{field}"), "requires an inject step of a run"));
     }
     if *examine == Some(true) {

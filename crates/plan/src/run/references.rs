@@ -36,6 +36,8 @@ const MAX_PARAMETER_BYTES: usize = 256 << 10;
 
 /// Variables with measurements. Only the conditions that the engine evaluates can read them.
 pub(super) const RESULTS: [&str; 2] = ["monitors", "loads"];
+/// Variables that the condition at the end of a `sleep` step has in addition to those of all expressions.
+const UNTIL: [&str; 3] = ["monitors", "loads", "elapsedSeconds"];
 
 /// Fields of the variables that are the same in all runs.
 const FIXED_FIELDS: [(&str, &[&str]); 5] = [
@@ -197,6 +199,11 @@ impl<'a> KnownNames<'a> {
     /// Parses a condition that decides whether a step or phase runs.
     pub(super) fn parse_when(&self, source: &str, path: &str) -> Result<Condition, PlanError> {
         self.parse_condition(source, &self.variables(&RESULTS), &format!("{path}.when"))
+    }
+
+    /// Parses the condition that ends a `sleep` step.
+    pub(super) fn parse_until(&self, source: &str, path: &str) -> Result<Condition, PlanError> {
+        self.parse_condition(source, &self.variables(&UNTIL), &format!("{path}.sleep.until"))
     }
 
     pub(super) fn parse_assertion(&self, assertion: &Assertion, path: &str) -> Result<AssertionPlan, PlanError> {

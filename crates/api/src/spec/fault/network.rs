@@ -66,6 +66,10 @@ pub struct NetworkFault {
     /// with `delay`, `jitter`, `loss` or `bandwidth`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections: Option<ConnectionFault>,
+    /// Time without any packet, not even a keep-alive, after which a connection goes silent, as behind a NAT gateway. Requires
+    /// `connections: Dead`. Without it, all open connections go silent at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_for: Option<Duration>,
     /// Whether the peers are those of all TCP connections that the pod opens. Excludes loopback, DNS, the Kubernetes API, the pods of the same
     /// workload, and the connections that the pod accepts. Must not be set together with other peers.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -230,6 +234,9 @@ impl FaultSpec for NetworkFault {
         }
         if self.count_traffic && self.connections.is_none() {
             return Some(("countTraffic", "requires connections".into()));
+        }
+        if self.idle_for.is_some() && self.connections != Some(ConnectionFault::Dead) {
+            return Some(("idleFor", "requires connections: Dead".into()));
         }
         if !self.except.is_empty() && !self.isolates() {
             return Some((

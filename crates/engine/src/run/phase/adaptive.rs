@@ -39,10 +39,7 @@ impl Changes {
                 continue;
             }
             let name = format!("{}/{}", plan.name, step_plan.path);
-            if latest == Some(index)
-                && !status.tested_faults.contains_key(&name)
-                && has_missed_calls(step_plan, step, phase, context)
-            {
+            if latest == Some(index) && has_missed_calls(step_plan, step, phase, context) {
                 changes.repeated = Some(index);
                 break;
             }

@@ -133,6 +133,7 @@ fn merge(earlier: ExperimentResult, mut new: ExperimentResult) -> ExperimentResu
         peers: new.effect.peers.or(earlier.effect.peers),
         shortfall: new.effect.shortfall.or(earlier.effect.shortfall.filter(|_| !has_found_peers)),
         hung_connections: new.effect.hung_connections.or(earlier.effect.hung_connections),
+        stale_requests: new.effect.stale_requests.or(earlier.effect.stale_requests),
         mix_ups: MixUps::sum(new.effect.mix_ups.iter().chain(&earlier.effect.mix_ups)),
         unready_at: new.effect.unready_at,
         outage: new.effect.outage.or(earlier.effect.outage),

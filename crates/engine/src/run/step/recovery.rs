@@ -3,6 +3,7 @@
 mod crash;
 mod growth;
 mod hangs;
+mod idle;
 mod judgment;
 mod outage;
 mod sentence;
@@ -21,7 +22,7 @@ use soak_api::{
     spec::{owner::Owner, step::InjectStep},
 };
 use soak_plan::{
-    StepResult,
+    StepKey, StepResult,
     run::{LoadRecovery, RepairRole},
 };
 
@@ -46,8 +47,9 @@ pub(super) fn watch_active_fault(
     if !recovery.lasts_until_recovery() {
         return;
     }
+    let from = fault.injected_at + recovery.pause.as_chrono();
     if stored_judgment(step).is_none() {
-        let period = Period { from: fault.injected_at, until: fault.injected_at + recovery.timeout.as_chrono() };
+        let period = Period { from, until: from + recovery.timeout.as_chrono() };
         match judge(recovery, period, Targets { names: &[], is_unready }, step, context) {
             Judgment::Recovered(seconds) => step.experiment_mut().recovery.seconds = Some(seconds),
             Judgment::NotRecovered(symptom) => step.experiment_mut().recovery.symptom = Some(symptom),
@@ -55,12 +57,25 @@ pub(super) fn watch_active_fault(
             Judgment::Waiting | Judgment::Silent => return,
         }
     }
-    // The wait takes a minute, and a second one would say nothing new.
-    let is_first = input.key.cycle <= 1 && step.earlier_faults() == 0;
-    let is_examined = recovery.is_examined && is_first && step.experiment().recovery.seconds.is_some();
-    if !is_examined || !hangs::are_possible(&find_health(recovery, context), fault.injected_at) {
+    let has_recovered = step.experiment().recovery.seconds.is_some();
+    let is_open = if !recovery.is_examined || !has_recovered {
+        false
+    } else if recovery.kind == Some(ExperimentKind::IdleConnections) {
+        !idle::examine(&find_health(recovery, context), from, step, context)
+    } else {
+        // The wait can take a minute, and a second one would say nothing new.
+        let is_first = step.earlier_faults() == 0 && !has_occurred_before(&input.key, context);
+        is_first && hangs::are_possible(&find_health(recovery, context), from, context)
+    };
+    if !is_open {
         stop(input, step, context);
     }
+}
+
+/// Returns whether an earlier cycle has had the fault of a step.
+fn has_occurred_before(key: &StepKey, context: &Context<'_>) -> bool {
+    let name = format!("{}/{}", key.phase, key.step);
+    context.run.status.as_ref().is_some_and(|status| status.tested_faults.contains_key(&name))
 }
 
 fn stored_judgment(step: &StepStatus) -> Option<Judgment> {
@@ -120,6 +135,9 @@ pub(super) fn complete(
     (experiment.effect.unready_at, experiment.effect.outage, experiment.effect.hang) =
         (own.effect.unready_at, own.effect.outage, own.effect.hang);
     experiment.effect.peers = experiment.effect.peers.take().or_else(|| name_dependency(input, step, context));
+    if kind == Some(ExperimentKind::IdleConnections) {
+        idle::complete(&mut experiment.effect, own.effect.stale_requests);
+    }
     match judgment {
         Judgment::Waiting if !is_cut_short => {
             step.outputs.extend(result.outputs.remove_entry(InjectStep::INJECTED_AT));
@@ -181,7 +199,7 @@ fn note_missing_evidence(
     let health = find_health(recovery, context);
     let is_noticed = health.unhealthy_at > step.started_at.map(|at| at.timestamp_millis());
     match (&recovery.monitor, &recovery.load) {
-        _ if is_noticed || health.jobs.is_some() => {}
+        _ if is_noticed || health.jobs.is_some() || experiment.kind == Some(ExperimentKind::IdleConnections) => {}
         (Some(monitor), _) => {
             if experiment.kind.is_some_and(ExperimentKind::is_of_network)
                 && !calls::recovery::has_usual_traffic(monitor, context)
@@ -237,6 +255,7 @@ fn find_period(
         return Some(Period { from: ended_at, until: ended_at + timeout });
     }
     // The reset at the end cures any client.
-    let last_chance = (ended_at - TimeDelta::seconds(health::HEALTHY_SECONDS.into())).max(fault.injected_at);
-    Some(Period { from: fault.injected_at, until: last_chance.min(fault.injected_at + timeout) })
+    let from = fault.injected_at + recovery.pause.as_chrono();
+    let last_chance = (ended_at - TimeDelta::seconds(health::HEALTHY_SECONDS.into())).max(from);
+    Some(Period { from, until: last_chance.min(from + timeout) })
 }

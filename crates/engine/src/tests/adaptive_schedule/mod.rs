@@ -15,7 +15,7 @@ use soak_analysis::load::Tick;
 use soak_api::{
     RunState,
     checkpoint::{Inspection, Reading, ResourceSeries, Track},
-    findings::FindingKind,
+    findings::{ExperimentKind, FindingKind},
     spec::test::{TestOptions, WorkloadKind},
 };
 use soak_generator::{Setting, Soak, Workload};
@@ -33,7 +33,7 @@ const TEST_RATE: u64 = 100;
 /// First seed of the published rates. Rules may be tuned only on lower ones.
 const MEASURED_SEEDS: u64 = 1_000_000;
 
-/// Test of a service with two pods, until their restart. Only the monitor for leaks remains.
+/// Test of a service with two pods, until their restart and without the crash. Only the monitor for leaks remains.
 static TEST: LazyLock<World> = LazyLock::new(|| {
     let labels = json!({"app": "shop"});
     let pod = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "shop"}]}});
@@ -46,6 +46,7 @@ static TEST: LazyLock<World> = LazyLock::new(|| {
     let options = TestOptions { paths: vec!["/".into()], ignore: vec!["cpu".into()], ..TestOptions::default() };
     let mut spec = Soak::new(&workload, &options, &Setting::default()).unwrap().spec;
     spec.phases.truncate(spec.phases.iter().position(|phase| phase.name == "restart").unwrap());
+    spec.phases.retain(|phase| phase.name != "crash");
     spec.monitors.retain(|monitor| monitor.pod_leaks.is_some());
     let mut world = World::new(json!({"loads": spec.loads, "phases": spec.phases, "monitors": spec.monitors}));
     world.edit_tick = raise_rate;
@@ -116,8 +117,8 @@ impl Simulation {
             .flat_map(|it| it.phases.iter().flat_map(|phase| phase.steps.iter().map(move |step| (phase, step))));
         let mut active = steps.filter(|(_, step)| step.state == StepState::Active);
         let end = active.find_map(|(phase, step)| {
-            let sleep = self.world.plan().step(SectionKind::Cycle, &phase.name, &step.name)?.action.pause()?;
-            Some(step.started_at? + sleep.as_chrono())
+            let plan = self.world.plan().step(SectionKind::Cycle, &phase.name, &step.name)?;
+            Some(step.started_at? + plan.action.pause().filter(|_| plan.until.is_none())?.as_chrono())
         });
         end.map_or(INTERVAL, |end| (end - self.world.now).num_seconds().clamp(1, SLEEP_INTERVAL))
     }
@@ -127,10 +128,12 @@ impl Simulation {
         let now = self.world.now;
         while self.read_until + INTERVAL <= now.timestamp() {
             self.read_until += INTERVAL;
-            for ContainerReadings { inspection, readings, .. } in &mut self.containers {
+            for (number, ContainerReadings { inspection, readings, .. }) in self.containers.iter_mut().enumerate() {
+                let own: Vec<Occurrence> =
+                    self.occurrences.iter().filter(|it| number > 0 || !it.spares_oldest).copied().collect();
                 for (series, (resource, floor)) in Arc::make_mut(inspection).all_series.iter_mut().zip(RESOURCES) {
                     let noise = self.program.noise * floor * (self.rng.f64() + self.rng.f64() - 1.0);
-                    let level = self.program.level(&resource, &self.occurrences, self.read_until);
+                    let level = self.program.level(&resource, &own, self.read_until);
                     let (at, total) = (1_000 * self.read_until, (20.0 * floor + level + noise).round());
                     series.total.record(at, total);
                     Arc::make_mut(readings).add(Reading { resource, at, total, changes: Vec::new() });
@@ -149,9 +152,12 @@ impl Simulation {
     /// Reports the state of the latest injection.
     fn inject(&mut self) {
         let Some((key, _)) = self.world.started_steps.last().cloned() else { return };
-        let fault = FAULTS.into_iter().find(|name| *name == key.step).unwrap_or("burst");
+        let plan = self.world.plan().step(key.section, &key.phase, &key.step).unwrap();
+        let (is_outage, spares_oldest) = (plan.experiment_kind() == Some(ExperimentKind::Outage), plan.spares_pods());
+        let fault =
+            FAULTS.into_iter().find(|name| *name == key.step).unwrap_or(if is_outage { "reset" } else { "burst" });
         if self.latest.replace(key.clone()).as_ref() != Some(&key) {
-            self.occurrences.push(Occurrence { fault, second: self.world.now.timestamp() + 1 });
+            self.occurrences.push(Occurrence { fault, second: self.world.now.timestamp() + 1, spares_oldest });
         }
         let since = chrono::DateTime::from_timestamp(self.occurrences.last().unwrap().second - 1, 0).unwrap();
         let (seconds, clients) = match fault {
@@ -159,10 +165,12 @@ impl Simulation {
             "abort" | "connect-and-close" => (10, Some(300)),
             "unknown-paths" => (10, Some(500)),
             "dead-connections" => (10, None),
+            _ if is_outage => (30, None),
             _ => (15, None),
         };
         let outputs = match clients {
             Some(clients) => json!({"clients": PODS * clients}),
+            None if spares_oldest => json!({"peers": "db:5432", "dependency1Port": "5432", "targetPods": "shop-1"}),
             None => json!({"peers": "db:5432"}),
         };
         self.world.report_fault(key, since..since + TimeDelta::seconds(seconds), outputs);

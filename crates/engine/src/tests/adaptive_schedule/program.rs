@@ -59,6 +59,7 @@ struct Effect {
 pub(super) struct Occurrence {
     pub(super) fault: &'static str,
     pub(super) second: i64,
+    pub(super) spares_oldest: bool,
 }
 
 #[derive(Clone, Debug)]

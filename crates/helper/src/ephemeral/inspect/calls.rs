@@ -3,36 +3,17 @@
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    io,
     net::{IpAddr, SocketAddr},
 };
 
 use chrono::Utc;
-use netlink_packet_sock_diag::{
-    SockDiagMessage,
-    constants::{AF_INET, AF_INET6, IPPROTO_TCP, TCP_ESTABLISHED, TCP_LISTEN, TCP_SYN_SENT},
-    inet::{ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags, nlas::Nla},
+use netlink_packet_sock_diag::constants::{TCP_ESTABLISHED, TCP_LISTEN, TCP_SYN_SENT};
+
+use crate::{
+    node::{dns, shape::API_HOST},
+    tcp_info::{Socket, read_sockets},
 };
-use rtnetlink::packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload};
-use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink, recv, send, socket_with};
-
-use crate::node::{dns, shape::API_HOST};
 use soak_api::checkpoint::{CallCounts, CallSample, ServerCalls};
-
-/// Maximum number of sockets that are read. A pod with more has no samples.
-const MAX_SOCKETS: usize = 50_000;
-
-/// TCP socket of the pod.
-#[derive(Clone, Copy)]
-struct Socket {
-    local: SocketAddr,
-    remote: SocketAddr,
-    state: u8,
-    /// Number of packets with data that have arrived at either end. It can wrap around.
-    packets: u32,
-    /// Whether the program has sent the last data.
-    awaits_response: bool,
-}
 
 /// Compares the connections of each sample with those of the previous one.
 #[derive(Default)]
@@ -90,69 +71,13 @@ fn count(socket: &Socket, earlier: Option<u32>) -> CallCounts {
     }
 }
 
-fn read_sockets() -> io::Result<Vec<Socket>> {
-    let mut all = Vec::new();
-    read_family(AF_INET, SocketId::new_v4(), &mut all)?;
-    read_family(AF_INET6, SocketId::new_v6(), &mut all)?;
-    Ok(all)
-}
-
-fn read_family(family: u8, socket_id: SocketId, all: &mut Vec<Socket>) -> io::Result<()> {
-    let kernel = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, Some(netlink::SOCK_DIAG))?;
-    // A server can have very many sockets in TIME_WAIT.
-    let states = StateFlags::all() - StateFlags::TIME_WAIT;
-    let request = InetRequest { family, protocol: IPPROTO_TCP, extensions: ExtensionFlags::INFO, states, socket_id };
-    let mut request = NetlinkMessage::from(SockDiagMessage::InetRequest(request));
-    request.header.flags = NLM_F_REQUEST | NLM_F_DUMP;
-    request.finalize();
-    let mut buffer = vec![0; 1 << 15];
-    request.serialize(&mut buffer);
-    send(&kernel, &buffer[..request.buffer_len()], SendFlags::empty())?;
-    while all.len() <= MAX_SOCKETS {
-        let (length, _) = recv(&kernel, &mut buffer[..], RecvFlags::empty())?;
-        let mut rest = &buffer[..length];
-        while !rest.is_empty() {
-            let message = NetlinkMessage::<SockDiagMessage>::deserialize(rest).map_err(io::Error::other)?;
-            match message.payload {
-                NetlinkPayload::InnerMessage(SockDiagMessage::InetResponse(response)) => {
-                    all.push(Socket::from(&*response));
-                }
-                NetlinkPayload::Error(error) => return Err(error.into()),
-                _ => return Ok(()),
-            }
-            rest = rest.get(message.header.length as usize..).unwrap_or_default();
-        }
-    }
-    Err(io::Error::other("the pod has too many sockets"))
-}
-
-impl From<&InetResponse> for Socket {
-    fn from(InetResponse { header, nlas }: &InetResponse) -> Self {
-        let info = nlas.iter().find_map(|nla| if let Nla::TcpInfo(info) = nla { Some(info) } else { None });
-        let id = &header.socket_id;
-        Self {
-            local: (id.source_address.to_canonical(), id.source_port).into(),
-            remote: (id.destination_address.to_canonical(), id.destination_port).into(),
-            state: header.state,
-            packets: info.map_or(0, |info| info.data_segs_in.wrapping_add(info.delivered)),
-            // The kernel reports the times since the last data.
-            awaits_response: info.is_some_and(|info| info.unacked > 0 || info.last_data_sent < info.last_data_recv),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::{
-        io::{Read, Write},
-        net::{TcpListener, TcpStream},
-    };
-
     use super::*;
 
     fn socket(port: u16, remote: &str, state: u8, packets: u32) -> Socket {
         let local = ([10, 0, 0, 2], port).into();
-        Socket { local, remote: remote.parse().unwrap(), state, packets, awaits_response: true }
+        Socket { local, remote: remote.parse().unwrap(), state, packets, awaits_response: true, segments: 0 }
     }
 
     #[test]
@@ -172,20 +97,5 @@ mod tests {
         let later = [sockets(9), vec![socket(40005, "10.0.0.3:5432", TCP_SYN_SENT, 0)]].concat();
         let counts: Vec<_> = meter.add(&later, api, 6_000).unwrap().servers.iter().map(|it| it.counts).collect();
         assert_eq!(counts, [CallCounts { open: 2, busy: 1, waiting: 1, new: 1, connecting: 1, packets: 10 }]);
-    }
-
-    #[test]
-    fn kernel_counts_packets_of_both_directions() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let (mut server, address) = listener.accept().unwrap();
-        let packets = || read_sockets().unwrap().iter().find(|it| it.local == address).unwrap().packets;
-        let before = packets();
-        client.write_all(b"a").unwrap();
-        server.write_all(b"b").unwrap();
-        server.read_exact(&mut [0]).unwrap();
-        server.write_all(b"c").unwrap();
-        client.read_exact(&mut [0; 2]).unwrap();
-        assert!(packets() >= before + 2);
     }
 }

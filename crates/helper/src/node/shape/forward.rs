@@ -11,6 +11,7 @@ use std::{
 use super::{
     census::{self, Census},
     hangs::{self, Hangs},
+    idle::IdleTimer,
     link::Link,
     packet::{Connection, Direction, Headers},
     queue::{Queue, Verdict},
@@ -90,14 +91,25 @@ impl Forwarder {
         self.finish_broken(count)
     }
 
-    /// Drops the packets of the open connections. At the end, resets them.
-    pub(super) fn silence(mut self, open: Vec<Connection>, is_stopping: &dyn Fn() -> bool) -> io::Result<FaultFigures> {
-        let count = open.len();
+    /// Drops the packets of the `open` connections, and of those whose idle time expires. At the end, resets them.
+    pub(super) fn silence(
+        mut self,
+        open: Vec<Connection>,
+        mut idle_timer: Option<IdleTimer>,
+        is_stopping: &dyn Fn() -> bool,
+    ) -> io::Result<FaultFigures> {
+        let mut count = open.len();
         let mut dead = BTreeSet::from_iter(open);
         let (mut hangs, mut read_at) = (Hangs::default(), Instant::now());
         while !is_stopping() {
-            if read_at.elapsed() >= hangs::INTERVAL && !dead.is_empty() {
+            if read_at.elapsed() >= hangs::INTERVAL && (!dead.is_empty() || idle_timer.is_some()) {
                 read_at = Instant::now();
+                if let Some(timer) = &mut idle_timer {
+                    let mut expired = timer.find_expired(read_at)?;
+                    expired.retain(|connection| dead.insert(*connection));
+                    self.add_dead(&expired)?;
+                    count += expired.len();
+                }
                 let waiting = sockets::connections().filter(sockets::Socket::is_waiting);
                 let waiting = waiting.map(|socket| Connection { local: socket.local, remote: socket.remote });
                 hangs.update(waiting.filter(|connection| dead.contains(connection)), read_at);

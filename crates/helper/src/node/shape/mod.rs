@@ -6,6 +6,7 @@ mod census;
 mod expressions;
 mod forward;
 mod hangs;
+mod idle;
 mod link;
 mod netlink;
 mod packet;
@@ -25,6 +26,7 @@ use crate::{
     sockets,
 };
 use forward::Forwarder;
+use idle::IdleTimer;
 use link::Link;
 use packet::Connection;
 use queue::Queue;
@@ -69,6 +71,9 @@ pub struct Shape {
     /// Way in which connections break. The impairment is then ignored.
     #[arg(long = "break")]
     pub breaks: Option<Break>,
+    /// Time in milliseconds without a packet after which a connection dies. Without it, the open ones die at once.
+    #[arg(long)]
+    pub idle_ms: Option<u64>,
     /// Whether to count the traffic with each server before the fault starts.
     #[arg(long)]
     pub count_traffic: bool,
@@ -128,7 +133,7 @@ impl Shape {
         until: impl FnOnce() -> DateTime<Utc>,
     ) -> io::Result<Background> {
         let traffic = self.resolve(resolver).await?;
-        let Self { breaks, impairment, both_directions, count_traffic, .. } = self;
+        let Self { breaks, impairment, both_directions, count_traffic, idle_ms, .. } = self;
         let number = 0x8000 | u16::try_from(table_id(key) & 0x7fff).unwrap_or(0);
         let splits = impairment.loss > 0.0 || impairment.bits_per_second.is_some();
         let queue = Queue::open(number, splits, capacity).map_err(table::lacks("the module nfnetlink_queue"))?;
@@ -149,11 +154,12 @@ impl Shape {
             let open = queue_open_connections(&forwarder)?;
             forwarder.count_traffic(&open)?;
         }
-        let open = if breaks.is_some() { queue_open_connections(&forwarder)? } else { Vec::new() };
+        let open = if breaks.is_some() && idle_ms.is_none() { queue_open_connections(&forwarder)? } else { Vec::new() };
+        let idle_timer = idle_ms.map(|milliseconds| IdleTimer::new(Duration::from_millis(milliseconds), traffic));
         Background::start(move |is_stopping| match breaks {
             None => forwarder.impair(Link::new(impairment, capacity, fastrand::Rng::new()), is_stopping),
             Some(Break::Reset) => forwarder.refuse(open, is_stopping),
-            Some(Break::Dead) => forwarder.silence(open, is_stopping),
+            Some(Break::Dead) => forwarder.silence(open, idle_timer, is_stopping),
         })
     }
 

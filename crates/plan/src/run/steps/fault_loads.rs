@@ -27,6 +27,10 @@ pub struct LoadRecovery {
     pub is_examined: bool,
     /// Time after which the run can end an outage. It can have expressions.
     pub min_duration: Option<String>,
+    /// Time for which the loads pause at the start of the fault.
+    pub pause: Duration,
+    /// Whether the fault leaves the oldest pods out, so that they can keep the load healthy.
+    pub spares_pods: bool,
 }
 
 impl LoadRecovery {
@@ -37,12 +41,13 @@ impl LoadRecovery {
         if load.is_none() && monitor.is_none() {
             return Ok(None);
         }
-        let timeout = Option::<Duration>::deserialize(&template["recovery"]["timeout"]).map_err(|_| {
-            PlanError::new(
-                format!("{path}.recovery.timeout"),
-                "must be a duration such as 90s, because the run waits for a load",
-            )
-        })?;
+        let duration = |field: &str| {
+            Option::<Duration>::deserialize(&template["recovery"][field]).map_err(|_| {
+                let problem = "must be a duration such as 90s, because the run waits for a load";
+                PlanError::new(format!("{path}.recovery.{field}"), problem)
+            })
+        };
+        let (timeout, pause) = (duration("timeout")?.unwrap_or(DEFAULT_TIMEOUT), duration("pause")?);
         let (kind, is_examined) = (ExperimentKind::of(template), template["recovery"]["examine"] == true);
         let can_be_examined = matches!(
             kind,
@@ -50,6 +55,7 @@ impl LoadRecovery {
                 ExperimentKind::Outage
                     | ExperimentKind::Hang
                     | ExperimentKind::DeadConnections
+                    | ExperimentKind::IdleConnections
                     | ExperimentKind::ReplaceDependency
             )
         );
@@ -63,7 +69,11 @@ impl LoadRecovery {
         if min_duration.as_ref().is_some_and(|text| !text.contains("${") && text.parse::<Duration>().is_err()) {
             return Err(PlanError::new(format!("{path}.recovery.minDuration"), "must be a duration such as 30s"));
         }
-        Ok(Some(Self { load, monitor, timeout: timeout.unwrap_or(DEFAULT_TIMEOUT), kind, is_examined, min_duration }))
+        if pause.is_some() && (kind != Some(ExperimentKind::IdleConnections) || load.is_none()) {
+            return Err(PlanError::new(format!("{path}.recovery.pause"), "requires load, and network.idleFor"));
+        }
+        let (pause, spares_pods) = (pause.unwrap_or_default(), spares_pods(template));
+        Ok(Some(Self { load, monitor, timeout, kind, is_examined, min_duration, pause, spares_pods }))
     }
 
     /// Returns whether the fault cuts off one dependency, while the run examines the service.
@@ -86,15 +96,20 @@ impl LoadRecovery {
         let Ok(Some(this)) = Self::parse(template, "") else { return };
         let Some(spec) = template.as_object_mut() else { return };
         let Some(recovery) = spec.get_mut("recovery").and_then(Value::as_object_mut) else { return };
-        recovery.retain(|field, _| !["load", "monitor", "examine", "minDuration"].contains(&field.as_str()));
+        recovery.retain(|field, _| !["load", "monitor", "examine", "minDuration", "pause"].contains(&field.as_str()));
         if recovery.keys().all(|field| field == "timeout") {
             spec.remove("recovery");
         }
         if this.lasts_until_recovery() {
-            let longest = Duration::from_secs(this.timeout.as_std().as_secs().saturating_add(JUDGMENT_SECONDS));
+            let seconds = this.pause.as_std().saturating_add(this.timeout.as_std()).as_secs();
+            let longest = Duration::from_secs(seconds.saturating_add(JUDGMENT_SECONDS));
             spec.entry("duration").or_insert_with(|| json!(longest));
         }
     }
+}
+
+fn spares_pods(template: &Value) -> bool {
+    template["target"]["skip"].is_number()
 }
 
 /// Returns the `clients` faults in the template of an injection.
@@ -132,8 +147,13 @@ pub(in crate::run) fn link(mut plan: Plan) -> Result<Plan, PlanError> {
         let path = step.template_path();
         step.load_recovery = LoadRecovery::parse(&template, &path)?;
         if step.repair == Some(RepairRole::Replacement) {
-            step.load_recovery =
-                of_fault.take().map(|it| LoadRecovery { kind: None, is_examined: false, min_duration: None, ..it });
+            step.load_recovery = of_fault.take().map(|it| LoadRecovery {
+                kind: None,
+                is_examined: false,
+                min_duration: None,
+                pause: Duration::default(),
+                ..it
+            });
         }
         of_fault.clone_from(&step.load_recovery);
         if let Some(load) = step.load_recovery.as_ref().and_then(|recovery| recovery.load.as_ref()) {
@@ -156,6 +176,11 @@ impl StepPlan {
     /// Returns the kind of the experiment of an `inject` step. The replacement of a repair has no kind.
     pub fn experiment_kind(&self) -> Option<ExperimentKind> {
         self.action.injection().filter(|_| self.repair != Some(RepairRole::Replacement)).and_then(ExperimentKind::of)
+    }
+
+    /// Returns whether the fault of the step leaves the oldest pods out.
+    pub fn spares_pods(&self) -> bool {
+        self.action.injection().is_some_and(spares_pods)
     }
 
     fn template_path(&self) -> String {

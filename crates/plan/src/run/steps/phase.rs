@@ -82,8 +82,7 @@ impl PhasePlan {
         let in_step = |step: &StepPlan| {
             has_condition(&step.retry)
                 || step.is_adaptive
-                || !step.when.is_empty()
-                || !step.assertions.is_empty()
+                || step.conditions().next().is_some()
                 || step.action.created_object().is_some()
                 || matches!(step.action, Action::Delete(_))
         };

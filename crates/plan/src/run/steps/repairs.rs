@@ -76,7 +76,7 @@ fn list_steps(fault: &StepPlan, repair: &Repair) -> Vec<(&'static str, RepairRol
         return Vec::new();
     };
     let cluster = fault.action.cluster().map(str::to_owned);
-    let sleep = SleepStep { duration: PAUSE, pause_loads: true };
+    let sleep = SleepStep { duration: PAUSE, until: None, pause_loads: true };
     let wait = WaitStep {
         cluster: cluster.clone(),
         object_ref: repair.replace_pods_of.clone(),

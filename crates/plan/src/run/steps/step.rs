@@ -75,6 +75,8 @@ pub struct StepPlan {
     pub ready_condition: Option<Condition>,
     /// Conditions under which the step runs: its own, and that of its parallel group.
     pub when: Vec<Condition>,
+    /// Condition that ends a `sleep` step early.
+    pub until: Option<Condition>,
     /// Whether the phase continues if the step fails.
     pub continue_on_failure: bool,
     /// Timing of an injection. Unset for steps of the sequence.
@@ -156,9 +158,9 @@ impl StepPlan {
         if self.has_default_timeout { DEFAULT_TIMEOUT } else { self.timeout }
     }
 
-    /// Returns the conditions that the engine evaluates when the step starts.
+    /// Returns the conditions that the engine evaluates.
     pub fn conditions(&self) -> impl Iterator<Item = &Condition> + Clone {
-        self.when.iter().chain(self.assertions.iter().map(|assertion| &assertion.condition))
+        self.when.iter().chain(&self.until).chain(self.assertions.iter().map(|assertion| &assertion.condition))
     }
 
     /// Returns the variables of the step's expressions: those of its section, and its item.
@@ -366,6 +368,7 @@ pub(in crate::run) fn parse_step(
         let problem = format!("must not be shorter than the duration of the step, which is {duration}");
         return Err(PlanError::new(format!("{field}.timeout"), problem));
     }
+    let until = body.sleep.as_ref().and_then(|sleep| sleep.until.as_deref());
     let templates = action.templates();
     let Conditions { success, failure, subject } = action.conditions();
     check_json(&templates, &names.variables(&[])).map_err(|(location, error)| {
@@ -425,6 +428,7 @@ pub(in crate::run) fn parse_step(
         background,
         ready_condition: None,
         when: body.when.iter().map(|when| names.parse_when(when, field)).collect::<Result<_, _>>()?,
+        until: until.map(|until| names.parse_until(until, field)).transpose()?,
         continue_on_failure: body.continue_on_failure,
         assertions,
         timing: None,

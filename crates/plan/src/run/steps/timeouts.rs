@@ -53,14 +53,17 @@ fn stated_duration(step: &StepPlan) -> Option<Duration> {
     match &step.action {
         _ if !step.has_default_timeout => step.load_duration().max(Some(step.timeout)),
         Action::Sleep(sleep) => Some(sleep.duration),
-        Action::Inject(inject) => inject.template["duration"].as_str()?.parse().ok(),
+        Action::Inject(inject) => {
+            let template = &inject.template;
+            template["duration"].as_str().or(template["recovery"]["pause"].as_str())?.parse().ok()
+        }
         _ => step.load_duration(),
     }
 }
 
 /// Returns the longest time that an injection can take, or `None` if one of its durations is an expression.
 fn injection_duration(template: &Value) -> Option<Duration> {
-    let fields = ["/startingDeadline", "/duration", "/effect/timeout", "/recovery/timeout"];
+    let fields = ["/startingDeadline", "/duration", "/effect/timeout", "/recovery/pause", "/recovery/timeout"];
     let durations = fields.into_iter().filter_map(|field| template.pointer(field)?.as_str());
     let durations: Vec<Duration> = durations.map(|text| text.parse().ok()).collect::<Option<_>>()?;
     Some(sum(durations.into_iter().chain([INJECTION_MARGIN])))

@@ -151,6 +151,7 @@ fn queue_arguments(
     let milliseconds =
         |name: &str, time: Option<soak_api::Duration>| Some(format!("--{name}-ms={}", time?.as_std().as_millis()));
     let impairments = [
+        milliseconds("idle", fault.idle_for),
         milliseconds("delay", fault.delay),
         milliseconds("jitter", fault.jitter),
         fault.loss_share().map(|share| format!("--loss={share}")),

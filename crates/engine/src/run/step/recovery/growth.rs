@@ -21,6 +21,8 @@ const SUSPICIOUS_RISE: f64 = 1_048_576.0;
 /// Rise since the start of the outage in bytes that no usual queue holds, and the share of the memory limit at which it ends in any case.
 const CERTAIN_RISE: f64 = 67_108_864.0;
 const MAX_USED: f64 = 0.5;
+/// Rise in bytes at which an outage ends at once, if the container has no memory limit.
+const MAX_UNLIMITED_RISE: f64 = 536_870_912.0;
 
 /// Returns whether a longer outage is safe, and can still tell a queue with a limit from one without. Its targets aren't known yet.
 pub(super) fn is_open(from: DateTime<Utc>, context: &Context<'_>) -> bool {
@@ -40,6 +42,16 @@ pub(super) fn is_open(from: DateTime<Utc>, context: &Context<'_>) -> bool {
         last.total - first.total >= SUSPICIOUS_RISE && !is_certain
     };
     !containers.clone().any(is_near_limit) && containers.into_iter().any(is_rising)
+}
+
+/// Returns whether a container without a memory limit has taken too much of its node since a time.
+pub(super) fn endangers_node(from: DateTime<Utc>, context: &Context<'_>) -> bool {
+    let all = context.observations.monitors.values().flat_map(|monitor| &monitor.inspections.readings);
+    all.filter(|container| !container.have_ended).any(|ContainerReadings { inspection, readings, .. }| {
+        let mut during = readings.of(&Resource::Memory).filter(|reading| reading.at >= readings.node_time(from));
+        let rise = during.next().zip(during.next_back()).map_or(0.0, |(first, last)| last.total - first.total);
+        rise >= MAX_UNLIMITED_RISE && inspection.series(&Resource::Memory).is_some_and(|memory| memory.limit.is_none())
+    })
 }
 
 /// Returns the readings of the live heap in a time, or else those of the memory.

@@ -86,11 +86,13 @@ pub(super) fn judge(
     };
     let recovered_at =
         health.healthy_since.map(|since| since.max(from)).filter(|at| at + window <= health.judged_until);
-    let unready = step.experiment().recovery.unready_seconds.unwrap_or(0.0);
-    // The other pods keep the load healthy until the crashed one gets requests again.
-    let is_untried = is_crash && seconds(health.judged_until - window - ROUTING_TIME) < unready;
+    let unready = step.experiment().recovery.unready_seconds;
+    // The other pods keep the load healthy until the target gets requests again.
+    let is_covered = is_crash || recovery.spares_pods && unready.is_some();
+    let unready = unready.unwrap_or(0.0);
+    let is_untried = is_covered && seconds(health.judged_until - window - ROUTING_TIME) < unready;
     let is_waiting = targets.is_unready || work != Work::Normal;
-    if is_waiting && (recovered_at.is_some() || is_crash) {
+    if is_waiting && (recovered_at.is_some() || is_crash || recovery.spares_pods) {
         step.experiment_mut().recovery.unready_seconds = Some(seconds(health.judged_until));
     }
     match recovered_at {

@@ -24,7 +24,7 @@ const LONG_WAIT_SECONDS: f64 = 5.0;
 /// Time after the start of a hang from which the requests show its lasting effect. The first ones have reached their timeout by then.
 const SETTLING_TIME: TimeDelta = TimeDelta::seconds(10);
 
-/// Returns whether an outage can end, because it has lasted for its `minDuration`, and no memory is left to watch.
+/// Returns whether an outage can end: it has lasted for its `minDuration` and no memory is left to watch, or it endangers the node.
 pub(super) fn has_shown_enough(
     recovery: &LoadRecovery,
     from: DateTime<Utc>,
@@ -34,7 +34,7 @@ pub(super) fn has_shown_enough(
     let text = recovery.min_duration.as_ref().and_then(|text| render_text(text, scope).ok());
     let Some(minimum) = text.and_then(|text| text.parse::<Duration>().ok()) else { return false };
     if !context.has_reached(from + minimum.as_chrono()) {
-        return false;
+        return growth::endangers_node(from, context);
     }
     context.wake(context.now + CHECK_INTERVAL);
     let requests = course::find_effect(&find_health(recovery, context), from, context.now);

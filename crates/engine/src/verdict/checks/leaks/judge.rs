@@ -23,6 +23,8 @@ const MAX_POOLS: f64 = 400.0;
 const USED_UP: f64 = 0.9;
 /// Number of further steps within which memory must reach its limit to fail.
 pub(super) const NEAR_STEPS: f64 = 3.0;
+/// Time after which a leak needs no confirmation if that is a third of the run, in hours. The rest can be outages and an idle time.
+const DECIDED_HOURS: f64 = 0.25;
 /// Shortest calm time that shows whether a resource grows without faults, in seconds.
 const MIN_CALM_SECONDS: f64 = 30.0;
 
@@ -114,6 +116,12 @@ impl Finding<'_> {
         ledger.is_some_and(|it| it.calm.seconds >= MIN_CALM_SECONDS && it.calm.amount < it.noise)
     }
 
+    /// Returns whether the container has had faults, but too little time without them to tell a leak from their steps.
+    fn lacks_calm_time(&self, residues: &Residues) -> bool {
+        let ledger = find_ledger(residues, &self.inspection.id, &self.series.resource);
+        ledger.is_some_and(|it| it.calm.seconds < MIN_CALM_SECONDS)
+    }
+
     fn calm_growth_per_hour(&self, residues: &Residues) -> Option<f64> {
         let ledger = find_ledger(residues, &self.inspection.id, &self.series.resource)?;
         Some(3_600.0 * ledger.calm.per_second(MIN_CALM_SECONDS)?)
@@ -176,6 +184,8 @@ pub(super) fn judge<'a>(
     for finding in all.iter_mut().filter(|it| it.can_be_steps(monitor)) {
         if finding.grows_only_with_faults(residues) || finding.is_level_without_faults(residues) {
             finding.judgment = Judgment::Clean;
+        } else if monitor.residues.is_some() && finding.lacks_calm_time(residues) {
+            finding.judgment = Judgment::Undecided;
         }
     }
     for finding in all.iter_mut().filter(|it| it.judgment < Judgment::Leak) {
@@ -214,7 +224,8 @@ pub(super) fn find_early_leak<'a>(
         let is_same =
             |it: &&Finding<'_>| it.inspection.id == early.inspection.id && it.series.resource == early.series.resource;
         let since_then = all.iter().find(is_same).filter(|now| now.trend.hours > early.trend.hours);
-        if since_then.is_some_and(Finding::has_dropped_from_limit) {
+        let is_decided = early.trend.hours >= DECIDED_HOURS.max(since_then.map_or(0.0, |now| now.trend.hours) / 3.0);
+        if is_decided || since_then.is_some_and(Finding::has_dropped_from_limit) {
             return true;
         }
         let overall =
@@ -310,7 +321,7 @@ pub(super) fn smallest_leak(resource: &Resource) -> f64 {
         Resource::Memory => 8.0 * MEBIBYTE,
         Resource::Processes => 20.0,
         Resource::Threads => 50.0,
-        _ if resource.unit() == Unit::Bytes => 4.0 * MEBIBYTE,
+        _ if resource.unit() == Unit::Bytes => Resource::SMALLEST_HEAP_LEAK,
         _ => 100.0,
     }
 }

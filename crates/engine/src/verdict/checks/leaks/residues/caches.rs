@@ -1,6 +1,7 @@
 //! Caches of common servers whose limit is too high for a soak to reach. Until then, they grow exactly like a residue.
 
-use soak_api::checkpoint::Residue;
+use super::judge::find_site;
+use soak_api::checkpoint::{Residue, RisenSite};
 
 /// Tomcat remembers about 20,000 paths, also those that don't exist.
 const CLASSES: [&str; 3] = [
@@ -8,14 +9,21 @@ const CLASSES: [&str; 3] = [
     "org.apache.catalina.webresources.EmptyResource",
     "org.apache.tomcat.util.buf.StringCache$ByteEntry",
 ];
-/// Share of a rise of the heap that these classes must have. Their strings and maps are nearly three quarters of a cache.
-const MIN_SHARE: f64 = 0.2;
+/// Strings and maps, which are most of such a cache.
+const PARTS: [&str; 4] = [
+    "byte[]",
+    "java.lang.String",
+    "java.util.concurrent.ConcurrentHashMap$Node",
+    "java.util.concurrent.ConcurrentHashMap$Node[]",
+];
 
-/// Returns whether a known cache explains a residue that has some amount each time.
+/// Returns whether a known cache explains a residue that has some amount each time: its finding would name the cache, and nothing else has
+/// risen most.
 pub(super) fn explain(residue: &Residue, amount: f64) -> bool {
     if let Some(class) = &residue.class {
         return CLASSES.contains(&class.as_str());
     }
-    let sites = residue.sites.iter().filter(|site| CLASSES.contains(&site.name.as_str()));
-    sites.map(|site| site.amount).sum::<f64>() >= MIN_SHARE * amount * f64::from(residue.times)
+    let is_part = |site: &RisenSite| CLASSES.iter().chain(&PARTS).any(|class| *class == site.name);
+    find_site(residue, amount).is_some_and(|site| CLASSES.contains(&site.name.as_str()))
+        && residue.sites.first().is_some_and(is_part)
 }

@@ -34,6 +34,15 @@ pub(super) fn find_steps<'a>(plan: &'a Plan, section: &'a SectionStatus) -> Vec<
     faults.collect()
 }
 
+/// Returns whether a plan has an adaptive fault of the network, as that of a test has.
+pub(super) fn has_adaptive_break(plan: &Plan) -> bool {
+    plan.phases.iter().flat_map(|phase| &phase.steps).any(|step| step.is_adaptive && breaks_connections(step))
+}
+
+fn breaks_connections(step: &StepPlan) -> bool {
+    step.experiment_kind().is_some_and(ExperimentKind::is_of_network)
+}
+
 /// Returns the start of the oldest fault that has not ended.
 pub(super) fn active_since(steps: &[FaultStep<'_>]) -> Option<DateTime<Utc>> {
     steps.iter().filter(|step| !step.status.state.is_final()).map(|step| step.started_at).min()
@@ -79,12 +88,9 @@ pub(super) fn note(
 }
 
 impl FaultStep<'_> {
-    pub(super) const fn is_adaptive(&self) -> bool {
-        self.plan.is_adaptive
-    }
-
-    pub(super) fn breaks_connections(&self) -> bool {
-        self.plan.experiment_kind().is_some_and(ExperimentKind::is_of_network)
+    /// Returns whether it breaks connections, also those of the oldest pod.
+    pub(super) fn breaks_all_connections(&self) -> bool {
+        breaks_connections(self.plan) && !self.plan.spares_pods()
     }
 
     #[expect(clippy::cast_precision_loss, reason = "a fault has few targets")]
@@ -106,7 +112,8 @@ impl FaultStep<'_> {
             pods,
             clients: outputs.get(InjectStep::CLIENTS).and_then(OutputValue::as_number).map(|all| all / shares as f64),
             is_burst: kind == Some(ExperimentKind::Burst),
-            is_adaptive: self.is_adaptive(),
+            is_adaptive: self.plan.is_adaptive,
+            spares_pods: self.plan.spares_pods(),
             ..EndedFault::default()
         }
     }

@@ -10,7 +10,7 @@ use super::{
     caches, calm_time, min_calm_seconds, releases,
 };
 use soak_api::{
-    checkpoint::{Inspection, Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
+    checkpoint::{EndedFault, Inspection, Ledger, Residue, ResidueEvidence, Residues, Resource, Rise, RisenSite},
     format,
     spec::monitor::PodLeaksMonitor,
 };
@@ -46,10 +46,10 @@ pub(in super::super) fn needs_calm_time(ledger: &Ledger, monitor: &PodLeaksMonit
         && ledger.residues.iter().any(|residue| find_amount(residue, 0.0, false).is_some() && !has_had_it(residue))
 }
 
-/// Returns whether the latest occurrence of a fault has left something that more such rises would make a finding.
-pub(super) fn has_risen(ledger: &Ledger, step: &str, inspection: &Inspection) -> bool {
+/// Returns whether a fault has left something each time since its `first` occurrence, and more such rises would make that a finding.
+pub(super) fn has_risen(ledger: &Ledger, first: &EndedFault, inspection: &Inspection) -> bool {
     let limit = inspection.series(&Resource::Memory).and_then(|memory| memory.limit);
-    ledger.residues.iter().filter(|residue| residue.step == step).any(|residue| {
+    ledger.residues.iter().filter(|residue| residue.step == first.step && residue.since <= first.from).any(|residue| {
         let kept = releases::kept(residue);
         if ledger.resource == Resource::Memory {
             return limit.is_some_and(|limit| ledger.level + (f64::from(REPETITIONS) + NEAR_STEPS) * kept >= limit);
@@ -234,7 +234,7 @@ fn judge<'a>(ledger: &'a Ledger, residue: &'a Residue, monitor: &PodLeaksMonitor
 }
 
 /// Returns the site that has risen most. A site of the program explains more than the arrays that it keeps, although it is smaller.
-fn find_site(residue: &Residue, amount: f64) -> Option<&RisenSite> {
+pub(super) fn find_site(residue: &Residue, amount: f64) -> Option<&RisenSite> {
     let all = amount * f64::from(residue.times);
     let own = residue.sites.iter().find(|site| !site.is_generic && site.amount >= all / 20.0);
     own.or(residue.sites.first().filter(|site| site.amount >= all / 4.0))

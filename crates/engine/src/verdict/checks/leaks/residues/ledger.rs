@@ -52,6 +52,11 @@ pub(super) fn update(residues: &mut Residues, container: &ContainerReadings, res
                 faults[first..].iter().filter(|it| it.number >= fault.number).map(|it| it.from).chain(calm_until).min();
             break;
         };
+        if fault.spares_pods && !fault.affects(&inspection.pod) {
+            read(ledger, &all, after.at, None);
+            ledger.last_fault = fault.number;
+            continue;
+        }
         read(ledger, &all, readings.node_time(fault.from), None);
         let counts = fault.is_complete && fault.affects(&inspection.pod);
         let span = if counts { readings.span(resource, fault.from, fault.until) } else { None };

@@ -19,12 +19,14 @@ use chrono::{DateTime, TimeDelta, Utc};
 use crate::Context;
 use soak_api::{
     Duration, RunState,
-    checkpoint::{EndedFault, Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource, StepStatus},
+    checkpoint::{
+        EndedFault, Inspection, Ledger, LoadStatus, MonitorStatus, Residues, Resource, SectionStatus, StepStatus,
+    },
     spec::monitor::PodLeaksMonitor,
 };
 use soak_plan::{
     Plan,
-    monitor::{ContainerReadings, MonitorObservation, Source},
+    monitor::{ContainerReadings, MonitorObservation, MonitorPlan, Source},
     run::StepPlan,
 };
 
@@ -52,8 +54,8 @@ pub(super) fn find_ledger<'a>(residues: &'a Residues, inspection: &str, resource
     residues.ledgers.iter().find(|it| it.inspection == inspection && it.resource == *resource)
 }
 
-/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors. Returns whether the first adaptive fault that breaks
-/// connections has started, so that the findings until then are certain.
+/// Adds the faults that have ended, and the new readings of all `podLeaks` monitors. Returns whether the first fault that breaks the
+/// connections of the oldest pod has started in an adaptive run, so that the findings until then are certain.
 pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>) -> bool {
     if !plan.finds_leaks() {
         return false;
@@ -77,9 +79,11 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
         }
         let is_first_break = fields.residues.is_some()
             && residues.unbroken_hours.is_none()
-            && steps.iter().any(|step| step.is_adaptive() && step.breaks_connections());
-        let is_judged =
-            is_first_break || residues.calm_until.is_some() || section.is_some_and(|it| it.outcome.is_some());
+            && steps.iter().any(faults::FaultStep::breaks_all_connections)
+            && faults::has_adaptive_break(plan);
+        let is_judged = is_first_break
+            || residues.calm_until.is_some()
+            || section.is_some_and(|it| it.outcome.is_some() || waits_for(monitor, plan, it));
         let situation = Situation {
             monitor: fields,
             active_since: faults::active_since(&steps),
@@ -98,8 +102,16 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &Context<'_>)
     are_certain
 }
 
-/// Returns whether a pod has more of a resource after the fault that a step has just ended, or whether that isn't known. `name` has the
-/// form `PHASE/STEP`.
+/// Returns whether a `sleep` step lasts until a monitor has decided.
+fn waits_for(monitor: &MonitorPlan, plan: &Plan, section: &SectionStatus) -> bool {
+    let Some(phase) = section.phases.last() else { return false };
+    let live = phase.steps.iter().filter(|step| step.state.is_live());
+    let mut conditions = live.filter_map(|step| plan.step(section.section, &phase.name, &step.name)?.until.as_ref());
+    conditions.any(|condition| monitor.is_read_by(condition))
+}
+
+/// Returns whether the same resource of a pod has risen with each occurrence of the fault that a step has just ended, or whether that isn't
+/// known. `name` has the form `PHASE/STEP`.
 pub(crate) fn has_left_something(
     plan: &StepPlan,
     name: &str,
@@ -114,6 +126,7 @@ pub(crate) fn has_left_something(
         };
         let is_latest = |fault: &&EndedFault| fault.step == name && Some(fault.finished_at) == step.finished_at;
         let Some(fault) = residues.faults.iter().rfind(is_latest) else { return true };
+        let first = residues.faults.iter().find(|fault| fault.step == name).unwrap_or(fault);
         let mut containers = observation.inspections.readings.iter();
         fault.is_complete
             && containers.any(|container| {
@@ -121,7 +134,7 @@ pub(crate) fn has_left_something(
                 let mut ledgers = residues.ledgers.iter().filter(|it| it.inspection == container.inspection.id);
                 is_affected
                     && (lacks_reading(container, fault)
-                        || ledgers.any(|ledger| judge::has_risen(ledger, name, &container.inspection)))
+                        || ledgers.any(|ledger| judge::has_risen(ledger, first, &container.inspection)))
             })
     })
 }

@@ -439,6 +439,9 @@ fn tomcat(leaked: &[(&str, f64)]) -> Soak {
 fn caches_of_tomcat_fail_nothing_and_hide_no_residue() {
     let judge = |leaked: &[(&str, f64)]| tomcat(leaked).judge(&searching());
     expect(&judge(&[]), Outcome::Succeeded, &["unknown paths leave 500 objects", "this cache has a limit"]);
+    // In Spring Boot, the maps of the cache are that large.
+    let nodes = [("java.util.concurrent.ConcurrentHashMap$Node", 208_000.0)];
+    expect(&judge(&nodes), Outcome::Succeeded, &["this cache has a limit"]);
     expect(&judge(&[("shop.Visit", 8_000.0)]), Outcome::Failed, &["500 objects", "shop.Visit"]);
     expect(&judge(&[("java.net.URI", 256.0 * KIB)]), Outcome::Failed, &["unknown paths leave", "of heap"]);
 }
