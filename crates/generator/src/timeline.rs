@@ -2,6 +2,7 @@
 
 use crate::{
     Design,
+    experiments::Experiment,
     spec::outages::LONG_RECOVERY,
     timetable::{self, LONG_OUTAGE_SECONDS},
 };
@@ -38,7 +39,7 @@ impl Design<'_> {
                 format!("{} minutes without requests, in which idle connections die", times.idle_seconds / 60),
             ));
         }
-        let end = faults.late().chain(faults.restart).chain(faults.kill).map(|fault| fault.name()).collect::<Vec<_>>();
+        let end = faults.late().chain(faults.restart).chain(faults.kill).map(Experiment::name).collect::<Vec<_>>();
         if !end.is_empty() {
             all.push((times.unbroken_seconds + times.seconds_until_end_of_idle_time(faults), end.join(", ")));
         }
@@ -46,7 +47,7 @@ impl Design<'_> {
     }
 
     fn describe_first_half(&self) -> String {
-        let mut text = match (self.times.has_rest(), self.faults.spares_pod) {
+        let faults = match (self.times.has_rest(), self.faults.spares_pod) {
             (false, _) => "no faults".into(),
             (true, false) => format!("{} with the faults of clients", counted(self.times.cycles, "round")),
             (true, true) => format!(
@@ -54,10 +55,10 @@ impl Design<'_> {
                 counted(self.times.cycles, "round")
             ),
         };
-        if let Some(low) = self.low_rate() {
-            text += &format!("; the load falls to {low} requests per second and rises again");
+        match self.low_rate() {
+            Some(low) => format!("{faults}; the load falls to {low} requests per second and rises again"),
+            None => faults,
         }
-        text
     }
 
     #[expect(clippy::cast_precision_loss, reason = "times are far below 2^53")]

@@ -34,6 +34,7 @@ pub struct Residues {
 /// One occurrence of a fault, with its recovery.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about the fault")]
 pub struct EndedFault {
     /// Position among the faults of the run, from 1.
     pub number: u64,
