@@ -5104,7 +5104,7 @@ spec:
                                   description: Condition with the message for its failure.
                                   properties:
                                     expression:
-                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum`, `alerts` and `suspects`.
+                                      description: CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`, `maximum`, `alerts`, `suspects` and `sparedDependencies`.
                                       maxLength: 4096
                                       minLength: 1
                                       type: string

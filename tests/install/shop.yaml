@@ -42,6 +42,8 @@ spec:
               cd /www && mkdir cgi-bin && printf '#!/bin/sh\ntest -e ../connected || echo "Status: 503"\necho\n' > cgi-bin/items && chmod +x cgi-bin/items
               (until test -e ready; do nc db 5432 -e sh -c 'touch ready connected; cat; rm connected'; sleep 1; done) &
               exec httpd -f -p 8080
+          # Without a request, the pods of other tests would starve these, and the test would be inconclusive.
+          resources: {requests: {cpu: 100m}}
           ports: [{name: http, containerPort: 8080}]
           readinessProbe: {httpGet: {path: /ready, port: http}, periodSeconds: 1, timeoutSeconds: 5}
           volumeMounts: [{name: www, mountPath: /www}]

@@ -229,12 +229,19 @@ pub(crate) fn find_untested(plan: &Plan, status: &RunState) -> Vec<UntestedFault
                 continue;
             }
             None if step.experiment_kind() == Some(ExperimentKind::Restart) && status.test_plan.is_some() => continue,
+            None if makes_up_for_spared_pods(plan, step) && !is_unconditional(plan, phase, step) => continue,
             None => is_unconditional(plan, phase, step),
         };
         untested.push(UntestedFault { name, is_required: is_expected && !is_optional });
     }
     untested.sort_by_key(|fault| !fault.is_required);
     untested
+}
+
+/// Returns whether a step repeats for all pods what another one with its name does for only some.
+fn makes_up_for_spared_pods(plan: &Plan, step: &StepPlan) -> bool {
+    let mut steps = plan.phases.iter().flat_map(|phase| &phase.steps);
+    !step.spares_pods() && steps.any(|other| other.path == step.path && other.spares_pods())
 }
 
 /// Returns whether a step is an entry in `injections` that must start in at least one cycle.

@@ -192,7 +192,9 @@ impl Faults {
         }
         // The connections of a script and the jobs of a queue would move to the healthy pod, and hide a broken one.
         let reaches_each_pod = faults.has_direct_load && workload.script.is_none();
-        faults.spares_pod = reaches_each_pod && workload.replicas() > 1 && !is_release && !faults.network().is_empty();
+        // Only an inspector shows whether the oldest pod has dependencies of its own.
+        let can_spare = reaches_each_pod && workload.replicas() > 1 && workload.inspection_obstacle.is_none();
+        faults.spares_pod = can_spare && !is_release && !faults.network().is_empty();
         faults.is_in_mesh = workload.proxy.is_some();
         faults.check_idle_time();
         if let Some(proxy) = &workload.proxy

@@ -336,7 +336,11 @@ impl Design<'_> {
         let describe = |(faults, pods): (Vec<_>, u64)| {
             format!("injects the faults {} into {}", experiments::names(&faults), words::counted(pods, "pod"))
         };
-        groups.into_iter().filter(|(faults, _)| !faults.is_empty()).map(describe).collect()
+        let mut all: Vec<String> = groups.into_iter().filter(|(faults, _)| !faults.is_empty()).map(describe).collect();
+        if let Some(network) = all.last_mut().filter(|_| self.network_targets() < self.max_targets()) {
+            network.push_str(", and into the oldest if only it calls a dependency");
+        }
+        all
     }
 
     /// Says all that a test does to the workload, besides its requests.

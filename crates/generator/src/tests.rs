@@ -190,8 +190,10 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect rest/rest \
+                    leader-faults/stall leader-faults/reset leader-faults/dead-connections \
                     outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 \
-                    calm/calm calm/no-requests crash/crash crash/cut crash/crash-in-outage fill-pools/fill-pools reconnect/reconnect \
+                    calm-start/calm-start calm/calm no-requests/no-requests \
+                    crash/crash crash/cut crash/crash-in-outage fill-pools/fill-pools reconnect/reconnect \
                     restart/restart restart/restarted restart/old-pods-stop kill/kill kill/settle";
     assert_eq!(steps(&run).join(" "), expected);
     let spec = &run["spec"];
@@ -199,12 +201,16 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (first, last) = ("cycle.number == 1", "cycle.number == 2");
     let outages = format!("{last} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
     let [refill, reconnect] = ["==", "!="].map(|is| format!("{last} && steps.burst.state {is} 'Succeeded'"));
-    assert_eq!(json!(conditions), json!([first, null, null, null, outages, last, last, refill, reconnect, last, last]));
+    let leader = format!("{last} && monitors.pods.sparedDependencies > 0");
+    let calm = format!("{last} && steps['calm-start'].state == 'Succeeded'");
+    assert_eq!(
+        json!(conditions),
+        json!([first, null, null, null, leader, outages, last, calm, last, last, refill, reconnect, last, last])
+    );
+    let excused =
+        "client-faults network-faults leader-faults outages calm-start no-requests crash fill-pools reconnect";
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
-        assert_eq!(
-            filtered["outside"],
-            json!({"phases": ["client-faults", "network-faults", "outages", "calm", "crash", "fill-pools", "reconnect"]})
-        );
+        assert_eq!(filtered["outside"], json!({"phases": Vec::from_iter(excused.split(' '))}));
     }
     assert!(spec["monitors"][1]["podLeaks"]["residues"].is_object() && spec["duration"].is_null());
     assert!(hints.contains("For about 20 minutes") && hints.contains("databases"), "{hints}");
@@ -270,7 +276,8 @@ fn list_selects_faults() {
     let steps = |list| steps(&generate(&shop(), &with_faults(list, None)).0).join(" ");
     assert_eq!(
         steps("abort,dead-connections,-abort"),
-        "serve/serve network-faults/dead-connections network-faults/reconnect rest/rest calm/calm calm/no-requests reconnect/reconnect"
+        "serve/serve network-faults/dead-connections network-faults/reconnect rest/rest leader-faults/dead-connections \
+         calm-start/calm-start calm/calm no-requests/no-requests reconnect/reconnect"
     );
     assert_eq!(steps("kill"), "serve/serve kill/kill kill/settle");
     assert!(!steps("all, -burst").contains("burst") && steps("all,-kill").ends_with("old-pods-stop"));

@@ -3,7 +3,6 @@
 use crate::{
     Design,
     experiments::Experiment,
-    spec::outages::LONG_RECOVERY,
     timetable::{self, LONG_OUTAGE_SECONDS},
 };
 use soak_analysis::AFTER_WARM_UP;
@@ -25,11 +24,10 @@ impl Design<'_> {
         }
         at += timetable::seconds_of_late_network(faults);
         if faults.outage.is_some() {
-            let [each, together] = [LONG_OUTAGE_SECONDS, times.outages.seconds].map(|seconds| seconds / 60);
-            let recovery = self.options.recovery_timeout.map_or(LONG_RECOVERY, |own| own.max(LONG_RECOVERY));
-            let recovery = format::duration(recovery.as_std().as_secs_f64());
+            let (each, recovery) = (LONG_OUTAGE_SECONDS / 60, self.long_recovery().as_std().as_secs_f64());
+            let recovery = format::duration(recovery);
             all.push((at, format!(
-                "each dependency is down for up to {each} minutes, and the service has {recovery} to recover; with less than {together} minutes in all, this starts later"
+                "each dependency is down for up to {each} minutes, with {recovery} to recover; time that this doesn't need goes to the leaks"
             )));
         }
         at += times.outages.total_seconds();

@@ -2,11 +2,11 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::{Window, count, fault_steps, running, share_of_work, usual};
-use crate::{Context, faults};
+use super::{Window, count, fault_steps, has_had_network_fault, running, share_of_work, usual};
+use crate::Context;
 use soak_api::{
     RunState,
-    checkpoint::{UsualCalls, UsualTraffic},
+    checkpoint::{SectionStatus, UsualCalls, UsualTraffic},
     findings::{ExperimentKind, LostConnections},
 };
 use soak_plan::{
@@ -25,18 +25,24 @@ const TICK_DELAY: TimeDelta = TimeDelta::seconds(10);
 const MAX_LOSSES: usize = 4;
 
 /// Returns the number of dependencies whose connections are missing now, without a proof that they stay lost.
-pub(crate) fn count_suspects(monitor: &str, status: &RunState, observation: Option<&MonitorObservation>) -> usize {
+pub(crate) fn count_suspects(
+    monitor: &str,
+    status: &RunState,
+    section: &SectionStatus,
+    observation: Option<&MonitorObservation>,
+) -> usize {
     let Some((usual, observation)) = usual::find(status, monitor).zip(observation) else { return 0 };
     let Some(now) = observation.read_at else { return 0 };
     let proven = status.incidents.as_ref().map_or(&[][..], |incidents| &incidents.lost_connections);
     let open = usual.dependencies.keys().filter(|name| proven.iter().all(|loss| loss.dependency != **name));
-    open.filter(|name| find_remaining(name, usual, observation, now - SUSPICION_TIME, status).is_some()).count()
+    open.filter(|name| find_remaining(name, usual, observation, now - SUSPICION_TIME, Some(section)).is_some()).count()
 }
 
 /// Stores the losses that have lasted for a minute without faults, and withdraws those whose connections have returned.
 pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     let (now, from) = (context.now, context.now - PROOF_TIME);
-    let is_calm = fault_steps(status).all(|(_, step)| step.finished_at.is_some_and(|end| end + BACK_OFF_TIME <= now));
+    let section = status.current_section.as_ref();
+    let is_calm = fault_steps(section).all(|(_, step)| step.finished_at.is_some_and(|end| end + BACK_OFF_TIME <= now));
     let has_normal_loads = status.loads.iter().all(|load| {
         load.health.as_ref().is_some_and(|health| {
             health.healthy_since.is_some_and(|since| since <= from.timestamp_millis())
@@ -53,8 +59,8 @@ pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
         all.retain(|loss| !has_returned(loss, usual, observation, from));
         for (name, traffic) in usual.dependencies.iter().filter(|_| is_calm && has_normal_loads) {
             if all.len() < MAX_LOSSES && all.iter().all(|known| known.dependency != *name) {
-                let after = find_remaining(name, usual, observation, from, status);
-                all.extend(after.and_then(|after| describe(name, *traffic, after, observation, status)));
+                let after = find_remaining(name, usual, observation, from, section);
+                all.extend(after.and_then(|after| describe(name, *traffic, after, observation, section)));
             }
         }
     }
@@ -63,15 +69,9 @@ pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
     }
 }
 
-/// Returns the containers whose pods have had a fault of the network in this section.
-fn affected<'a>(observation: &'a MonitorObservation, status: &RunState) -> Vec<&'a ContainerReadings> {
-    let steps = fault_steps(status).map(|(_, step)| step);
-    let of_network = steps.filter(|step| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
-    let has_had_fault = |container: &&ContainerReadings| {
-        let mut targets = of_network.clone().map(|step| faults::target_pods(&step.outputs));
-        targets.any(|pods| pods.is_empty() || faults::is_target(&pods, &container.inspection.pod))
-    };
-    running(observation).filter(has_had_fault).collect()
+/// Returns the containers whose pods have had a fault of the network in a section.
+fn affected<'a>(observation: &'a MonitorObservation, section: Option<&SectionStatus>) -> Vec<&'a ContainerReadings> {
+    running(observation).filter(|container| has_had_network_fault(container, section)).collect()
 }
 
 /// Returns the largest number of busy connections since a time, if each affected pod lacks both some of them and their traffic.
@@ -80,11 +80,11 @@ fn find_remaining(
     usual: &UsualCalls,
     observation: &MonitorObservation,
     from: DateTime<Utc>,
-    status: &RunState,
+    section: Option<&SectionStatus>,
 ) -> Option<u32> {
     let (traffic, share) =
         (*usual.dependencies.get(dependency).filter(|_| usual.is_final)?, share_of_work(usual, observation));
-    let remaining = affected(observation, status).into_iter().map(|container| {
+    let remaining = affected(observation, section).into_iter().map(|container| {
         let window = Window::new(container, from, DateTime::<Utc>::MAX_UTC)?;
         // A pool needs fewer of its connections and fewer checks of them when requests get faster, but it keeps them open.
         let (open, busy) = (window.most(dependency, |it| it.open), window.most(dependency, |it| it.busy));
@@ -114,13 +114,13 @@ fn describe(
     usual: UsualTraffic,
     after: u32,
     observation: &MonitorObservation,
-    status: &RunState,
+    section: Option<&SectionStatus>,
 ) -> Option<LostConnections> {
-    let container = *affected(observation, status).first()?;
+    let container = *affected(observation, section).first()?;
     let last = container.readings.calls().rfind(|sample| count(sample, dependency).busy >= usual.busy)?;
     let since = DateTime::from_timestamp_millis(container.readings.operator_time(last.from))?;
     let mut faults =
-        fault_steps(status).filter(|(_, step)| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
+        fault_steps(section).filter(|(_, step)| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
     let (phase, step) = faults.find(|(_, step)| step.finished_at >= Some(since))?;
     Some(LostConnections {
         dependency: dependency.into(),

@@ -1,7 +1,7 @@
 //! Connections of the inspected pods to their dependencies.
 //!
 //! [`usual`] learns them before the faults. With that, [`recovery`] judges a queue worker, [`lost`] finds the connections that never
-//! return, and [`state`] says why a service hasn't recovered.
+//! return, and [`state`] says why a service hasn't recovered. [`spared`] finds the dependencies that no fault has reached.
 //!
 //! This folder may use the readings of inspectors, and the health of the loads.
 
@@ -9,18 +9,18 @@
 
 pub(crate) mod lost;
 pub(crate) mod recovery;
+pub(crate) mod spared;
 pub(crate) mod state;
-
 pub(crate) mod usual;
 
 use std::collections::BTreeMap;
 
 use chrono::{DateTime, Utc};
 
-use crate::Context;
+use crate::{Context, faults};
 use soak_api::{
-    RunState,
-    checkpoint::{CallCounts, CallSample, StepStatus, UsualCalls, UsualTraffic},
+    checkpoint::{CallCounts, CallSample, SectionStatus, StepStatus, UsualCalls, UsualTraffic},
+    findings::ExperimentKind,
 };
 use soak_plan::monitor::{ContainerReadings, MonitorObservation};
 
@@ -108,9 +108,17 @@ fn share_of_work(usual: &UsualCalls, observation: &MonitorObservation) -> f64 {
     (f64::from(usual.pods) / observation.inspections.serving_pods.max(1) as f64).min(1.0)
 }
 
-/// Returns the faults of the current section that have started, with the names of their phases.
-fn fault_steps(status: &RunState) -> impl Iterator<Item = (&str, &StepStatus)> + Clone {
-    let phases = status.current_section.iter().flat_map(|section| &section.phases);
+/// Returns whether the pod of a container has had a fault of the network in a section.
+fn has_had_network_fault(container: &ContainerReadings, section: Option<&SectionStatus>) -> bool {
+    let steps = fault_steps(section).map(|(_, step)| step);
+    let of_network = steps.filter(|step| step.experiment().kind.is_some_and(ExperimentKind::is_of_network));
+    let mut targets = of_network.map(|step| faults::target_pods(&step.outputs));
+    targets.any(|pods| pods.is_empty() || faults::is_target(&pods, &container.inspection.pod))
+}
+
+/// Returns the faults of a section that have started, with the names of their phases.
+fn fault_steps(section: Option<&SectionStatus>) -> impl Iterator<Item = (&str, &StepStatus)> + Clone {
+    let phases = section.into_iter().flat_map(|section| &section.phases);
     let steps = phases.flat_map(|phase| phase.steps.iter().map(|step| (phase.name.as_str(), step)));
     steps.filter(|(_, step)| step.started_at.is_some() && (step.experiment().kind.is_some() || step.fault().is_some()))
 }

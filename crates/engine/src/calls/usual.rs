@@ -28,12 +28,13 @@ pub(super) fn find<'a>(status: &'a RunState, monitor: &str) -> Option<&'a UsualC
 
 /// Stores the traffic before a fault that has started. After the first fault of the network, connections may be missing for good.
 pub(crate) fn store(plan: &Plan, status: &mut RunState, context: &Context<'_>) {
-    let live = fault_steps(status).find(|(_, step)| step.state.is_live());
+    let section = status.current_section.as_ref();
+    let live = fault_steps(section).find(|(_, step)| step.state.is_live());
     let Some((until, kind)) = live.and_then(|(_, step)| Some((step.started_at?, step.experiment().kind))) else {
         return;
     };
     let is_final = kind.is_some_and(ExperimentKind::is_of_network);
-    let is_calm = fault_steps(status).all(|(_, step)| step.finished_at.is_none_or(|end| end <= until - HALF * 2));
+    let is_calm = fault_steps(section).all(|(_, step)| step.finished_at.is_none_or(|end| end <= until - HALF * 2));
     for monitor in plan.monitors.iter().filter(|monitor| monitor.finds_leaks()) {
         let (Some(observation), Some(alerts)) = (context.observations.monitors.get(&monitor.name), &mut status.alerts)
         else {

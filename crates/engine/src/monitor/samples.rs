@@ -10,7 +10,7 @@ use crate::{Context, calls, verdict::checks::leaks};
 use soak_analysis::{Bucket, Series};
 use soak_api::{
     Reason, RunState,
-    checkpoint::{AlertState, MonitorStatus, RECENT_ALERTS},
+    checkpoint::{AlertState, MonitorStatus, RECENT_ALERTS, SectionStatus},
 };
 use soak_plan::{
     Observations, Plan,
@@ -28,6 +28,7 @@ pub(crate) fn variable(
     plan: &Plan,
     phase: Option<&PhasePlan>,
     status: &RunState,
+    section: &SectionStatus,
     observations: &Observations,
 ) -> Value {
     let summarize = |monitor: &MonitorPlan| {
@@ -44,7 +45,9 @@ pub(crate) fn variable(
         if phase.is_none_or(|phase| phase.conditions().any(|condition| monitor.is_read_by(condition))) {
             let observation = observations.monitors.get(&monitor.name);
             let residues = leaks::calm_end::count_suspects(monitor, status, observation);
-            summary["suspects"] = (residues + calls::lost::count_suspects(&monitor.name, status, observation)).into();
+            summary["suspects"] =
+                (residues + calls::lost::count_suspects(&monitor.name, status, section, observation)).into();
+            summary["sparedDependencies"] = calls::spared::count_dependencies(section, observation).into();
         }
         (monitor.name.clone(), summary)
     };

@@ -53,7 +53,7 @@ pub(crate) fn advance(plan: &Plan, status: &mut RunState, context: &mut Context<
                 let scope = scope.with("loads", loads::variable(plan, status, &section));
                 let scope =
                     scope.with("elapsedSeconds", serde_json::json!((context.now - section.started_at).num_seconds()));
-                scope.with("monitors", monitor::variable(plan, Some(phase), status, context.observations))
+                scope.with("monitors", monitor::variable(plan, Some(phase), status, &section, context.observations))
             }
             _ => Scope::new(),
         };

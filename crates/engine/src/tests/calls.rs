@@ -101,6 +101,10 @@ pub(super) fn service(calls: fn(i64) -> CallCounts) -> Pod {
 impl Pod {
     /// Returns a run with these steps between two calm times.
     pub(super) fn world(&self, steps: Vec<Value>) -> World {
+        self.world_of(self.spec(steps))
+    }
+
+    fn spec(&self, steps: Vec<Value>) -> Value {
         let sleep = |name: &str| vec![json!({"name": name, "sleep": {"duration": "100s"}})];
         let restarts = json!([{"name": "Restarted", "when": "pod.restarted", "policy": "FailCycle"}]);
         let mut spec = json!({
@@ -117,6 +121,10 @@ impl Pod {
             spec["loads"] = json!([{"name": "users", "rate": RATE, "http": http}]);
             spec["criteria"] = json!({"checks": [{"name": "errors", "metric": "loads.users", "statistic": "FailureRate", "max": "99%"}]});
         }
+        spec
+    }
+
+    fn world_of(&self, spec: Value) -> World {
         let mut world = World::new(spec);
         LOAD.set(self.requests.map(|requests| Load {
             requests,
@@ -259,6 +267,20 @@ fn queue_worker_with_jobs_must_finish_new_one() {
 }
 
 #[test]
+fn wait_for_suspects_lasts_until_stopped_consumer_is_proven() {
+    let pod = service(|second| then(second, busy(1, 45)));
+    let mut spec = pod.spec(vec![json!({"name": "fault", "inject": {"template": pod.template}})]);
+    spec["phases"][0]["steps"][2]["sleep"]["until"] = "monitors.pods.suspects == 0".into();
+    let status = pod.simulate(pod.world_of(spec), |world, origin| {
+        for key in world.status().live_steps().into_iter().filter(|key| key.step == "fault") {
+            let [start, end] = [START, END].map(|second| origin + TimeDelta::seconds(second));
+            world.report_fault(key, start..end, json!({"peers": "db:5432", "targetPods": "shop-0"}));
+        }
+    });
+    assert_eq!(status.incidents.unwrap().lost_connections.len(), 1);
+}
+
+#[test]
 fn only_connection_whose_traffic_stays_away_is_stopped_consumer() {
     let cases: [(Connections, &str); 5] = [
         (|second| then(second, busy(1, 45)), "stopped-consumer/db:5432"),
@@ -308,6 +330,66 @@ fn only_requests_that_fail_after_idle_time_show_stale_connections() {
     }
     let hanging = idle(|second| (RESUMED..RESUMED + 150).contains(&second).then_some(cause::TIMEOUT)).judge_after(600);
     assert!(ids(&hanging) == "no-recovery/fault" && hanging[0].fix.contains("keep-alives"), "{hanging:?}");
+}
+
+#[test]
+fn idle_time_without_figures_of_helper_proves_nothing() {
+    for (outputs, is_tested) in [(json!({"hadEffect": true, "shortfall": "no connection"}), true), (json!({}), false)] {
+        let pod = idle(|_| None);
+        let world = pod.world(vec![json!({"name": "fault", "inject": {"template": pod.template}})]);
+        let mut has_shortfall = None;
+        pod.simulate(world, |world, _| {
+            let status = world.status();
+            for key in status.live_steps().into_iter().filter(|key| key.step == "fault") {
+                let step = world.step("fault");
+                let start = step.started_at.unwrap();
+                world.report_fault(
+                    key,
+                    start..step.stop_requested_at.unwrap_or(start + TimeDelta::hours(1)),
+                    outputs.clone(),
+                );
+            }
+            if status.live_steps().iter().any(|key| key.step == "after") {
+                has_shortfall = Some(world.step("fault").experiment().effect.shortfall.is_some());
+            }
+        });
+        assert_eq!(has_shortfall, Some(!is_tested), "{outputs}");
+    }
+}
+
+#[test]
+fn faults_occur_again_only_for_dependency_that_no_affected_pod_calls() {
+    // The test world has the pod shop-0, so each case adds the one that gets the fault.
+    for (called_by_other, expected) in [("db", "first"), ("cache", "second")] {
+        let pod = service(|_| busy(2, 100));
+        let fault = json!({"name": "fault", "inject": {"template": pod.template}});
+        let mut first = fault.clone();
+        first["inject"]["template"]["target"] = json!({"selector": {}, "order": "Oldest", "skip": 1});
+        let mut spec = pod.spec(vec![first]);
+        let is_latest = format!("steps.fault.outputs.round == '{expected}'");
+        spec["phases"].as_array_mut().unwrap().extend([
+            json!({"name": "leader", "when": "monitors.pods.sparedDependencies > 0", "steps": [fault]}),
+            json!({"name": "end", "steps": [{"name": "end", "assert": {"conditions": [{"expression": is_latest}]}}]}),
+        ]);
+        let status = pod.simulate(pod.world_of(spec), |world, origin| {
+            let (address, service) = (([10, 0, 0, 4], 5432).into(), Some(called_by_other.into()));
+            let (mut readings, until) = (Readings::default(), origin.timestamp_millis());
+            let servers = vec![ServerCalls { address, service, counts: busy(2, 100) }];
+            readings.add_calls(CallSample { from: until - 5_000, until, servers });
+            let inspection = Inspection { pod: "shop-1".into(), ..Inspection::default() }.into();
+            let all = &mut world.monitors.get_mut("pods").unwrap().inspections.readings;
+            all.truncate(1);
+            all.push(ContainerReadings { inspection, readings: readings.into(), have_ended: true });
+            for key in world.status().live_steps().into_iter().filter(|key| key.step == "fault") {
+                let (round, second) = if key.phase == "leader" { ("second", END + 100) } else { ("first", START) };
+                let start = origin + TimeDelta::seconds(second);
+                let outputs = json!({"peers": "db:5432", "targetPods": "shop-1", "round": round});
+                world.report_fault(key, start..start + TimeDelta::seconds(END - START), outputs);
+            }
+        });
+        let has_gap = status.findings.iter().any(|gap| gap.id == "not-tested/faults");
+        assert!(status.cycles.succeeded == 1 && !has_gap, "{called_by_other}: {}", status.message);
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ use soak_api::{
 const ENTRY_FIELDS: [(&str, &[&str]); 5] = [
     ("steps", &["outputs", "state", "attempt", "reason", "exitCode", "finishedAt"]),
     ("phases", &["outcome", "attempt", "durationMilliseconds"]),
-    ("monitors", &["samples", "minimum", "mean", "maximum", "alerts", "suspects"]),
+    ("monitors", &["samples", "minimum", "mean", "maximum", "alerts", "suspects", "sparedDependencies"]),
     (
         "loads",
         &[

@@ -26,6 +26,7 @@ use soak_api::{
 
 const CLIENT_FAULTS: &str = "client-faults";
 const NETWORK_FAULTS: &str = "network-faults";
+const LEADER_FAULTS: &str = "leader-faults";
 const WRITE_STALLS: &str = "write-stalls";
 const FILL_POOLS: &str = "fill-pools";
 /// Time in which a queue worker must notice dead connections. With the defaults of `RabbitMQ`, its heartbeats need up to three minutes.
@@ -37,18 +38,30 @@ const EXPLANATION: [&str; 4] = [
     "Pods that don't recover fail the run. The load pauses, and if that doesn't help, they are replaced one at a time.",
 ];
 
+/// Pods that get a fault, up to the limit of the targets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pods {
+    All,
+    AllButOldest,
+}
+
+/// Adds the time in which requests can still meet a broken connection.
+fn with_reconnect(mut network: Phase) -> Phase {
+    network.steps.push(sleep(calm_phases::RECONNECT, RECONNECT_SECONDS));
+    network
+}
+
 /// Returns the names of the phases in which requests may fail because of a fault.
 pub(super) fn names(design: &Design<'_>) -> Vec<&'static str> {
     let faults = &design.faults;
     let all = [(CLIENT_FAULTS, faults.clients()), (NETWORK_FAULTS, faults.network())];
     let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
     repeated
+        .chain(faults.spares_pod.then_some(LEADER_FAULTS))
         .chain((!faults.write_stalls.is_empty()).then_some(WRITE_STALLS))
         .chain(faults.outage.map(|_| outages::PHASE))
         .chain(faults.idle.map(Experiment::name))
-        .chain(
-            (!faults.repeated.is_empty() && (design.inspects() || design.can_miss_data())).then_some(calm_phases::CALM),
-        )
+        .chain(calm_phases::excused(design))
         .chain(faults.late().map(Experiment::name))
         .chain(faults.refill().map(|_| FILL_POOLS))
         .chain(faults.can_break_requests().then_some(calm_phases::RECONNECT))
@@ -63,20 +76,15 @@ impl Builder<'_> {
         {
             self.comment(&format!("phases/{name}"), line);
         }
-        let mut all = Vec::from_iter(self.fault_phase(CLIENT_FAULTS, &faults.clients()));
-        let mut network = self.fault_phase(NETWORK_FAULTS, &faults.network());
-        if let Some(mut network) = network.take_if(|_| faults.spares_pod) {
+        let mut all = Vec::from_iter(self.fault_phase(CLIENT_FAULTS, &faults.clients(), Pods::All));
+        if faults.spares_pod {
             self.comment("phases/network-faults", "These leave the oldest pod out, so that its leaks can grow.");
-            network.steps.push(sleep(calm_phases::RECONNECT, RECONNECT_SECONDS));
-            all.push(network);
+            all.extend(self.fault_phase(NETWORK_FAULTS, &faults.network(), Pods::AllButOldest).map(with_reconnect));
         }
         all.extend(self.rest());
-        all.extend(network.map(|network| Phase { when: last.cloned(), ..network }));
+        let (network, spare_time) = (self.network_faults_of_all(last), self.spare_time(last));
         // No request may fail in the spare time, so it can't follow a fault of the network at once.
-        let spare_time = self.spare_time(last);
-        if let Some(network) = all.last_mut().filter(|_| spare_time.is_some() && !faults.spares_pod) {
-            network.steps.push(sleep(calm_phases::RECONNECT, RECONNECT_SECONDS));
-        }
+        all.extend(if spare_time.is_some() { network.map(with_reconnect) } else { network });
         all.extend(spare_time);
         all.extend(self.write_stalls(last));
         all.extend(self.outages(last));
@@ -84,6 +92,18 @@ impl Builder<'_> {
         self.add_part(PartKind::Between);
         all.extend(self.calm_end(last));
         all
+    }
+
+    /// Returns the faults of the network that affect the oldest pod too. If the others have had them, only a dependency of its own needs them.
+    fn network_faults_of_all(&mut self, last: Option<&String>) -> Option<Phase> {
+        let faults = &self.design.faults;
+        let name = if faults.spares_pod { LEADER_FAULTS } else { NETWORK_FAULTS };
+        let mut conditions = Vec::from_iter(last.cloned());
+        if faults.spares_pod {
+            self.comment(&format!("phases/{name}"), "The oldest pod can call a server that no other pod calls.");
+            conditions.push(format!("monitors.{INSPECTORS}.sparedDependencies > 0"));
+        }
+        Some(Phase { when: all_of(conditions), ..self.fault_phase(name, &faults.network(), Pods::All)? })
     }
 
     /// Returns the stalls of all pods for a test with writes, unless the first stall has found no dependency or has failed.
@@ -112,15 +132,15 @@ impl Builder<'_> {
             "Another burst fills the pools, because old and new pods need their connections at the same time.",
         );
         let when = all_of(last.cloned().into_iter().chain([format!("steps.{}.state == 'Succeeded'", burst.name())]));
-        let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst) };
+        let step = Step { name: FILL_POOLS.into(), ..self.fault_step(burst, Pods::All) };
         Some(self.part(
             PartKind::SecondBurst,
             Phase { on_not_recovered: self.repair(), ..phase(FILL_POOLS, when.as_ref(), vec![step]) },
         ))
     }
 
-    fn fault_phase(&mut self, name: &str, faults: &[&Experiment]) -> Option<Phase> {
-        let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault)).collect();
+    fn fault_phase(&mut self, name: &str, faults: &[&Experiment], pods: Pods) -> Option<Phase> {
+        let steps: Vec<Step> = faults.iter().map(|fault| self.fault_step(fault, pods)).collect();
         for (fault, step) in faults.iter().zip(&steps) {
             self.comment(&format!("phases/{name}/steps/{}", step.name), fault.description);
             self.add_steps(PartKind::Experiment(fault.kind), name, std::slice::from_ref(step));
@@ -165,12 +185,12 @@ impl Builder<'_> {
         json!({"connections": connections, "outgoing": true, "allowNoPeers": true, "mode": mode, "countTraffic": counts})
     }
 
-    fn fault_step(&self, fault: &Experiment) -> Step {
+    fn fault_step(&self, fault: &Experiment, pods: Pods) -> Step {
         let mut template = self.fault_template();
         match fault.fault {
             Fault::Connections(connections) => {
                 template["network"] = self.network(connections);
-                if self.design.faults.spares_pod {
+                if pods == Pods::AllButOldest {
                     (template["target"]["skip"], template["target"]["count"]) =
                         (1.into(), self.design.network_targets().into());
                 }

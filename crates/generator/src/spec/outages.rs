@@ -23,11 +23,18 @@ pub(crate) const IDLE_OUTAGE_SECONDS: u64 = 70;
 /// Duration up to which a short outage continues while the memory grows, in seconds.
 pub(crate) const MAX_OUTAGE_SECONDS: u64 = 100;
 /// Time in which a service must recover from a long outage. Common back-offs reach five minutes.
-pub(crate) const LONG_RECOVERY: Duration = Duration::from_secs(360);
+const LONG_RECOVERY: Duration = Duration::from_secs(360);
 /// Time that the step of a long outage can need for its helpers, in seconds.
 const HELPER_SECONDS: u64 = 900;
 /// Time for which an optional dependency hangs. Its second half lies beyond the timeout of the first requests.
 const HANG_TIME: Duration = Duration::from_secs(20);
+
+impl Design<'_> {
+    /// Returns the time in which the service must recover from a long outage.
+    pub(crate) fn long_recovery(&self) -> Duration {
+        self.options.recovery_timeout.map_or(LONG_RECOVERY, |own| own.max(LONG_RECOVERY))
+    }
+}
 
 impl Builder<'_> {
     /// Returns the phase, if the soak has it. `last` is the condition for the last cycle.
@@ -58,14 +65,14 @@ impl Builder<'_> {
     }
 
     fn outage(&self, name: &str, outputs: &str, rank: u64) -> Step {
-        let Design { times, options, .. } = self.design;
+        let times = self.design.times;
         let mut template = self.fault_template();
         template["network"] = self.one_dependency(ConnectionFault::Reset, outputs, rank);
         template["recovery"]["examine"] = true.into();
         if times.is_long {
             let share = format!("{} / int({outputs}.{})", times.outages.seconds, Dependency::COUNT);
             let duration = Value::from(format!("${{math.least({LONG_OUTAGE_SECONDS}, {share})}}s"));
-            let timeout = options.recovery_timeout.map_or(LONG_RECOVERY, |own| own.max(LONG_RECOVERY));
+            let timeout = self.design.long_recovery();
             // With a minimum, the run can end an outage that endangers the node.
             (template["duration"], template["recovery"]["minDuration"]) = (duration.clone(), duration);
             template["recovery"]["timeout"] = json!(timeout);

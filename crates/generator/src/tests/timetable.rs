@@ -36,9 +36,14 @@ fn no_fault_breaks_connection_of_oldest_pod_before_second_330() {
     let mut single = shop();
     single.pods.replicas = 1;
     let indirect = Workload { services: Vec::new(), ..shop() };
-    for (workload, is_spared) in
-        [(shop(), true), (single, false), (with_script(Tool::K6, "load.js"), false), (indirect, false)]
-    {
+    let uninspected = Workload { inspection_obstacle: Some("denied".into()), ..shop() };
+    for (workload, is_spared) in [
+        (shop(), true),
+        (single, false),
+        (uninspected, false),
+        (with_script(Tool::K6, "load.js"), false),
+        (indirect, false),
+    ] {
         let soak = plan(&workload, "all", None);
         let has_rest = soak.spec.phases.iter().any(|phase| phase.name == "rest");
         let calm = if has_rest { "rest" } else { "serve" };
@@ -60,7 +65,12 @@ fn no_fault_breaks_connection_of_oldest_pod_before_second_330() {
 fn writes_meet_long_stall_and_three_short_ones_in_each_pod() {
     let (write, body) = (Some("POST /notes".into()), Some(r#"{"text": "{token}"}"#.into()));
     let soak = Soak::new(&shop(), &TestOptions { write, body, ..TestOptions::default() }, &test()).unwrap();
-    let steps = soak.spec.phases.iter().flat_map(|phase| &phase.steps);
+    let steps = soak
+        .spec
+        .phases
+        .iter()
+        .filter(|phase| phase.when.as_ref().is_none_or(|it| !it.contains("spared")))
+        .flat_map(|phase| &phase.steps);
     let templates = steps.filter_map(|step| Some(&step.body.inject.as_ref()?.template));
     let stalls = templates.filter(|it| it["network"]["connections"] == "Stall" && it["recovery"]["examine"].is_null());
     let durations: Vec<&Value> = stalls.filter(|it| it["target"]["skip"].is_null()).map(|it| &it["duration"]).collect();

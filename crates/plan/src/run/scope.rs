@@ -37,7 +37,9 @@ pub fn section_scope(plan: &Plan, run: &SoakRun, status: &RunState, section: &Se
         for step in &phase.steps {
             // Until a step starts, its name refers to the step of an earlier phase, or of the setup.
             let is_known = steps.contains_key(&step.name) || setup.contains_key(&step.name);
-            if !is_known || step.state != StepState::Waiting || step.started_at.is_some() {
+            let has_started =
+                step.started_at.is_some() || !matches!(step.state, StepState::Waiting | StepState::Skipped);
+            if has_started || !is_known {
                 steps.insert(step.name.clone(), step_variable(step));
             }
         }

@@ -10,7 +10,7 @@ use super::{Behavior, MAX_EXPRESSION_BYTES, Runner, StepSpec};
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct Assertion {
     /// CEL condition that must be true. It can also read the samples of monitors as `monitors.NAME`, which has `samples`, `minimum`, `mean`,
-    /// `maximum`, `alerts` and `suspects`.
+    /// `maximum`, `alerts`, `suspects` and `sparedDependencies`.
     #[schemars(length(min = 1, max = MAX_EXPRESSION_BYTES))]
     pub expression: String,
     /// Message of the failure, which can contain `${...}`. By default, it quotes the condition.

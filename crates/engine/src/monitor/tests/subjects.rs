@@ -267,7 +267,8 @@ fn samples_survive_restart_although_monitor_does_not_affect_verdict() {
     let mut world = world(json!({}));
     (1..=20).for_each(|seconds| world.evaluate(seconds, Some(1.0)));
     world.monitors.clear();
-    assert_eq!(variable(world.plan(), None, &world.status(), &world.observe())["m"]["samples"], 19);
+    let section = world.status().current_section.unwrap();
+    assert_eq!(variable(world.plan(), None, &world.status(), &section, &world.observe())["m"]["samples"], 19);
 }
 
 #[test]

@@ -136,7 +136,8 @@ pub(super) fn complete(
         (own.effect.unready_at, own.effect.outage, own.effect.hang);
     experiment.effect.peers = experiment.effect.peers.take().or_else(|| name_dependency(input, step, context));
     if kind == Some(ExperimentKind::IdleConnections) {
-        idle::complete(&mut experiment.effect, own.effect.stale_requests);
+        let has_figures = result.outputs.contains_key(InjectStep::HAD_EFFECT);
+        idle::complete(&mut experiment.effect, own.effect.stale_requests, has_figures);
     }
     match judgment {
         Judgment::Waiting if !is_cut_short => {

@@ -75,7 +75,7 @@ pub(crate) fn add_cycle(
     if !plan.criteria.coverage.is_empty() {
         let scope = scope::section_scope(plan, context.run, status, cycle);
         let scope = scope.with("loads", loads::variable(plan, status, cycle));
-        let scope = scope.with("monitors", monitor::variable(plan, None, status, context.observations));
+        let scope = scope.with("monitors", monitor::variable(plan, None, status, cycle, context.observations));
         for CoveragePlan { name, condition, .. } in &plan.criteria.coverage {
             let (cycles, last_error) = state.coverage.entry(name.clone()).or_default();
             match condition.evaluate(&scope) {

@@ -29,8 +29,12 @@ pub(super) fn examine(health: &LoadHealth, from: DateTime<Utc>, step: &mut StepS
     true
 }
 
-/// Completes the effect of the injection. If no connection has died, the pods have closed them or kept them alive, as they should.
-pub(super) fn complete(effect: &mut Effect, failed: Option<u64>) {
+/// Completes the effect of the injection. If its helpers have counted no dead connection, the pods have closed them or kept them alive, as
+/// they should.
+pub(super) fn complete(effect: &mut Effect, failed: Option<u64>, has_figures: bool) {
     effect.stale_requests = failed;
-    effect.shortfall.take_if(|_| effect.peers.is_none());
+    if effect.peers.is_none() {
+        let is_unknown = !has_figures && failed.is_none();
+        effect.shortfall = is_unknown.then(|| "no helper has reported whether a connection has died".into());
+    }
 }

@@ -16,14 +16,18 @@ const PARTS: [&str; 4] = [
     "java.util.concurrent.ConcurrentHashMap$Node",
     "java.util.concurrent.ConcurrentHashMap$Node[]",
 ];
+/// Factor by which one of these parts can exceed those classes. In Spring Boot, the largest has 3.5 times their size.
+const MAX_PART: f64 = 5.0;
 
-/// Returns whether a known cache explains a residue that has some amount each time: its finding would name the cache, and nothing else has
-/// risen most.
+/// Returns whether a known cache explains a residue that has some amount each time: its finding would name the cache, and what has risen
+/// most is a part of the cache and fits its size.
 pub(super) fn explain(residue: &Residue, amount: f64) -> bool {
     if let Some(class) = &residue.class {
         return CLASSES.contains(&class.as_str());
     }
-    let is_part = |site: &RisenSite| CLASSES.iter().chain(&PARTS).any(|class| *class == site.name);
-    find_site(residue, amount).is_some_and(|site| CLASSES.contains(&site.name.as_str()))
-        && residue.sites.first().is_some_and(is_part)
+    let is_cache = |site: &&RisenSite| CLASSES.contains(&site.name.as_str());
+    let size: f64 = residue.sites.iter().filter(is_cache).map(|site| site.amount).sum();
+    let fits =
+        |site: &RisenSite| is_cache(&site) || PARTS.contains(&site.name.as_str()) && site.amount <= MAX_PART * size;
+    find_site(residue, amount).filter(is_cache).is_some() && residue.sites.first().is_some_and(fits)
 }

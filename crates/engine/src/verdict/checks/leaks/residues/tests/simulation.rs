@@ -423,7 +423,7 @@ fn tomcat(leaked: &[(&str, f64)]) -> Soak {
         site: class.into(),
         amount,
         objects: Some(500.0),
-        is_generic: class.starts_with("java."),
+        is_generic: class.starts_with("java.") || class == "byte[]",
         peer: None,
     };
     let changes: Vec<SiteChange> = caches.iter().chain(leaked).map(change).collect();
@@ -443,6 +443,7 @@ fn caches_of_tomcat_fail_nothing_and_hide_no_residue() {
     let nodes = [("java.util.concurrent.ConcurrentHashMap$Node", 208_000.0)];
     expect(&judge(&nodes), Outcome::Succeeded, &["this cache has a limit"]);
     expect(&judge(&[("shop.Visit", 8_000.0)]), Outcome::Failed, &["500 objects", "shop.Visit"]);
+    expect(&judge(&[("byte[]", 512.0 * KIB)]), Outcome::Failed, &["unknown paths leave", "of heap"]);
     expect(&judge(&[("java.net.URI", 256.0 * KIB)]), Outcome::Failed, &["unknown paths leave", "of heap"]);
 }
 
