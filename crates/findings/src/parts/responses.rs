@@ -13,8 +13,9 @@ pub(super) fn describe(run: &Run<'_>) -> Option<(Mark, String)> {
         return Some(super::describe_uncounted(run, "wrong or empty"));
     }
     if results.compared == 0 {
+        // A test starts without faults. Its workers learn again after a pause, which says nothing about the time before.
         let reason = match results.responses {
-            _ if results.has_learned_fault => "a network fault began while the load was learning them",
+            0 if results.has_learned_fault => "a network fault began while the load was learning them",
             0 => "too few have succeeded",
             _ => "no URL was repeated with the same data",
         };
