@@ -192,7 +192,7 @@ impl Faults {
         }
         // The connections of a script and the jobs of a queue would move to the healthy pod, and hide a broken one.
         let reaches_each_pod = faults.has_direct_load && workload.script.is_none();
-        // Only an inspector shows whether the oldest pod has dependencies of its own.
+        // Only an inspector shows whether the oldest pod calls a server that the others don't.
         let can_spare = reaches_each_pod && workload.replicas() > 1 && workload.inspection_obstacle.is_none();
         faults.spares_pod = can_spare && !is_release && !faults.network().is_empty();
         faults.is_in_mesh = workload.proxy.is_some();

@@ -94,7 +94,7 @@ impl Builder<'_> {
         all
     }
 
-    /// Returns the faults of the network that affect the oldest pod too. If the others have had them, only a dependency of its own needs them.
+    /// Returns the faults of the network that affect the oldest pod too. If it was spared, they occur only if the earlier ones missed a dependency.
     fn network_faults_of_all(&mut self, last: Option<&String>) -> Option<Phase> {
         let faults = &self.design.faults;
         let name = if faults.spares_pod { LEADER_FAULTS } else { NETWORK_FAULTS };

@@ -37,14 +37,9 @@ fn no_fault_breaks_connection_of_oldest_pod_before_second_330() {
     single.pods.replicas = 1;
     let indirect = Workload { services: Vec::new(), ..shop() };
     let uninspected = Workload { inspection_obstacle: Some("denied".into()), ..shop() };
-    for (workload, is_spared) in [
-        (shop(), true),
-        (single, false),
-        (uninspected, false),
-        (with_script(Tool::K6, "load.js"), false),
-        (indirect, false),
-    ] {
-        let soak = plan(&workload, "all", None);
+    let waiting = [single, uninspected, with_script(Tool::K6, "load.js"), indirect];
+    for (workload, is_spared) in waiting.iter().map(|it| (it, false)).chain([(&shop(), true)]) {
+        let soak = plan(workload, "all", None);
         let has_rest = soak.spec.phases.iter().any(|phase| phase.name == "rest");
         let calm = if has_rest { "rest" } else { "serve" };
         let early = soak.spec.phases.iter().take_while(|phase| phase.name != calm).flat_map(|phase| &phase.steps);

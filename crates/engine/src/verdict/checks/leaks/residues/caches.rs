@@ -25,9 +25,9 @@ pub(super) fn explain(residue: &Residue, amount: f64) -> bool {
     if let Some(class) = &residue.class {
         return CLASSES.contains(&class.as_str());
     }
-    let is_cache = |site: &&RisenSite| CLASSES.contains(&site.name.as_str());
-    let size: f64 = residue.sites.iter().filter(is_cache).map(|site| site.amount).sum();
+    let is_cache = |site: &RisenSite| CLASSES.contains(&site.name.as_str());
+    let size: f64 = residue.sites.iter().filter(|site| is_cache(site)).map(|site| site.amount).sum();
     let fits =
-        |site: &RisenSite| is_cache(&site) || PARTS.contains(&site.name.as_str()) && site.amount <= MAX_PART * size;
-    find_site(residue, amount).filter(is_cache).is_some() && residue.sites.first().is_some_and(fits)
+        |site: &RisenSite| is_cache(site) || PARTS.contains(&site.name.as_str()) && site.amount <= MAX_PART * size;
+    find_site(residue, amount).is_some_and(is_cache) && residue.sites.first().is_some_and(fits)
 }
