@@ -519,7 +519,7 @@ fn release_is_measured_between_two_periods_of_old_version() {
     let (run, _) = generate(&shop(), &release(Some("all")));
     assert_eq!(
         phases(&run),
-        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm crash fill-pools reconnect restart kill rollback warm-up-again after-rollback"
+        "prepare warm-up-old old rollout warm-up-new new client-faults network-faults outages calm-start calm no-requests crash fill-pools reconnect restart kill rollback warm-up-again after-rollback"
     );
 }
 

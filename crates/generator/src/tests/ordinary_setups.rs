@@ -100,7 +100,7 @@ fn latency_limit_of_gate_applies_only_to_new_version() {
     let outside = named(&run["spec"]["criteria"]["checks"], "latency")["outside"]["phases"].as_array().unwrap().clone();
     let phases = run["spec"]["phases"].as_array().unwrap().iter().map(|phase| &phase["name"]);
     let judged: Vec<&Value> = phases.filter(|name| !outside.contains(name)).collect();
-    assert_eq!(judged, ["warm-up-new", "new", "restart", "kill"]);
+    assert_eq!(judged, ["warm-up-new", "new", "calm", "restart", "kill"]);
 }
 
 #[test]
