@@ -22,6 +22,7 @@ pub mod outages;
 pub mod permission;
 mod reason;
 pub mod records;
+pub mod schemas;
 pub mod spec;
 pub mod status;
 pub mod stored;

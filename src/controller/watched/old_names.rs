@@ -5,16 +5,13 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use jsonschema::{Validator, error::ValidationErrorKind as Kind};
 use serde_json::Value;
 
-use soak_api::{limits, stored};
+use soak_api::{limits, schemas, stored};
 use soak_plan::PlanError;
 
 /// Schemas of the specs by kind. They are compiled when the first old name appears.
 static SCHEMAS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
-    let compile = |crd: Value| {
-        let schema = &crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
-        Some((crd["spec"]["names"]["kind"].as_str()?.to_owned(), jsonschema::validator_for(schema).ok()?))
-    };
-    soak_api::crds().into_iter().filter_map(compile).collect()
+    let compile = |kind: &String| Some((kind.clone(), jsonschema::validator_for(schemas::of_spec(kind)?).ok()?));
+    schemas::by_kind().keys().filter_map(compile).collect()
 });
 
 /// Checks a spec with old names against the limits of the new ones. Other problems are left to the parser.

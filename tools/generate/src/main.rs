@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 fn main() {
     let current = soak_api::crds();
+    print_file("crates/api/src/schemas.json", &soak_api::schemas::file(&current).into());
     for page in reference::pages(&current) {
         print_file(&format!("docs/reference/{}", page.name), &page.text.into());
     }

@@ -3,20 +3,20 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
+    JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
-use kube::CustomResourceExt;
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{Duration, FailureInjection, SoakRun, duration, stored};
+use crate::{Duration, duration, schemas, stored};
 
 /// Fields whose strings are names or thresholds that the operator reads before it evaluates expressions. Other strings without a pattern
 /// can contain expressions, or are expressions.
 const NAMES: [&str; 8] =
     ["baseline", "checks", "cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
 
-static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&SoakRun::crd()));
-static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::from_spec(&FailureInjection::crd()));
+static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::of_spec("SoakRun"));
+static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::of_spec("FailureInjection"));
 
 /// A field that the schema does not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -160,11 +160,9 @@ enum Fields {
 }
 
 impl Fields {
-    fn from_spec(crd: &CustomResourceDefinition) -> Self {
-        let schema = crd.spec.versions.first().and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref());
-        schema
-            .and_then(|schema| schema.properties.as_ref()?.get("spec"))
-            .map_or(Self::Any, |spec| Self::of(spec, false))
+    fn of_spec(kind: &str) -> Self {
+        let schema = schemas::of_spec(kind).and_then(|schema| JSONSchemaProps::deserialize(schema).ok());
+        schema.map_or(Self::Any, |schema| Self::of(&schema, false))
     }
 
     /// Returns a field of an object, or of the objects in a list.

@@ -16,13 +16,7 @@ const TIME: &str = "^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt][0-9]{2}:[0-9]{2}:[0-9]{2}([.
 
 /// Schemas by kind.
 static SCHEMAS: LazyLock<BTreeMap<String, Schema>> = LazyLock::new(|| {
-    let crds = soak_api::crds().into_iter();
-    crds.map(|mut crd| {
-        let kind = crd["spec"]["names"]["kind"].as_str().unwrap_or_default().to_owned();
-        let schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
-        (kind, Schema::new(schema))
-    })
-    .collect()
+    soak_api::schemas::by_kind().iter().map(|(kind, schema)| (kind.clone(), Schema::new(schema.clone()))).collect()
 });
 
 /// Fields that all objects have. The CRDs don't describe them.
