@@ -27,8 +27,8 @@ use per_request::growth_per_request;
 use soak_api::{
     MetricName, RunState,
     checkpoint::{
-        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, LoadStatus, MonitorStatus, NextStep,
-        Outcome, ResidueEvidence, Residues, Resource, ResourceSeries, SmallestLeak, Unmeasured,
+        CheckResult, CheckStatus, Evidence, GapCause, Inspection, LeakEvidence, Ledger, LoadStatus, MonitorStatus,
+        NextStep, Outcome, ResidueEvidence, Residues, Resource, ResourceSeries, SmallestLeak, Unmeasured,
     },
     format,
     spec::{criteria::Statistic, monitor::PodLeaksMonitor},
@@ -74,13 +74,18 @@ impl<'a> Measured<'a> {
 
     fn is_steady_leak(&self, finding: &Finding<'_>) -> bool {
         let is_exhausted = self.exhausted_by_faults().contains(&finding.inspection.id.as_str());
-        // A calm time that is long enough to prove a residue also shows that its steps are no steady growth.
-        let min_seconds = residues::min_calm_seconds(self.fields);
-        let ledger = residues::find_ledger(self.residues, &finding.inspection.id, &finding.series.resource);
-        let calm_growth = ledger.and_then(|ledger| ledger.calm.per_second(min_seconds));
         let is_stepwise = finding.grows_only_with_faults(self.residues)
-            || calm_growth.is_some_and(|per_second| 3_600.0 * per_second < finding.trend.per_hour / 2.0);
+            || self.calm_growth(finding).is_some_and(|per_second| 3_600.0 * per_second < finding.trend.per_hour / 2.0);
         finding.judgment == Judgment::Leak && finding.step.is_none() && !is_stepwise && !is_exhausted
+    }
+
+    /// Returns the growth per second in a calm time that is long enough to prove a residue. If the faults have left the pod no such time,
+    /// returns the largest growth of the other pods, such as a spared one.
+    fn calm_growth(&self, finding: &Finding<'_>) -> Option<f64> {
+        let growth = |ledger: &Ledger| ledger.calm.per_second(residues::min_calm_seconds(self.fields));
+        let own = residues::find_ledger(self.residues, &finding.inspection.id, &finding.series.resource)?;
+        let all = self.residues.ledgers.iter().filter(|ledger| ledger.resource == own.resource);
+        growth(own).or_else(|| all.filter_map(growth).reduce(f64::max))
     }
 
     fn findings(&self) -> Vec<Finding<'a>> {

@@ -188,6 +188,23 @@ fn repeated_residue_of_any_fault_is_found_in_three_or_four_cycles() {
 }
 
 #[test]
+fn pod_without_calm_time_has_steady_leak_only_if_other_pods_grow_without_faults() {
+    let residue = Program::new(4).keeps(&Resource::Sockets, ABORT, |_| 300.0);
+    let with_steps =
+        |size: f64| (0..FAULTS.len()).fold(residue.clone(), |it, fault| it.keeps(&Resource::Heap, fault, |_| size));
+    let with_leak = |size: f64| residue.clone().leaks(Resource::Heap, size);
+    for (spared, busy, message) in [
+        (with_steps(MIB), with_steps(2.0 * MIB), "clients that abort leave 300 sockets"),
+        (with_leak(2.0 * KIB), with_leak(2.5 * KIB), "of heap per hour"),
+    ] {
+        let mut soak = spared.soak(1);
+        soak.pods[1] = busy.read(&mut Rng::with_seed(1));
+        soak.pods[1].retain(|reading| (START - INTERVAL..=start_of(0, 4)).contains(&(reading.at / 1_000)));
+        expect(&soak.judge(&searching()), Outcome::Failed, &[message]);
+    }
+}
+
+#[test]
 fn clients_lead_if_stall_leaves_same_resource() {
     let program =
         Program::new(3).keeps(&Resource::Sockets, STALL, |_| 400.0).keeps(&Resource::Sockets, ABORT, |_| 300.0);
