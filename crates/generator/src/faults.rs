@@ -2,7 +2,7 @@
 
 use crate::{
     NetworkMode, Workload,
-    experiments::{BREAK_TIME, Experiment, Need, REPLACE_DEPENDENCY, names},
+    experiments::{Experiment, Need, REPLACE_DEPENDENCY, names},
     traffic::{NoLoad, Request, Traffic},
 };
 use soak_api::{
@@ -150,6 +150,8 @@ pub(crate) struct Faults {
     pub(crate) restart: Option<&'static Experiment>,
     pub(crate) kill: Option<&'static Experiment>,
     pub(crate) lifecycle: Option<&'static Experiment>,
+    /// Stall that all pods get after the first half, if that has spared one. Only together do their retries overload a dependency.
+    pub(crate) late_stall: Option<&'static Experiment>,
     /// Durations of the additional stalls of all pods in a test with writes.
     pub(crate) write_stalls: Vec<Duration>,
     /// Whether the pods themselves respond to a load.
@@ -209,11 +211,10 @@ impl Faults {
                 OUTSIDE_OF_MESH,
             ));
         }
-        if traffic.is_ok_and(|traffic| traffic.writes().is_some())
-            && faults.repeated.iter().any(|it| it.kind == ExperimentKind::Stall)
-        {
-            // Only a write on an open connection can be stored twice, which is rare, so the oldest pod needs its long stall too.
-            faults.write_stalls = faults.spares_pod.then_some(BREAK_TIME).into_iter().chain(SHORT_STALLS).collect();
+        let stall = faults.repeated.iter().copied().find(|it| it.kind == ExperimentKind::Stall);
+        faults.late_stall = stall.filter(|_| faults.spares_pod);
+        if stall.is_some() && traffic.is_ok_and(|traffic| traffic.writes().is_some()) {
+            faults.write_stalls = SHORT_STALLS.into();
         }
         for (mut obstacle, group) in obstacles {
             if obstacle.part.is_empty() {

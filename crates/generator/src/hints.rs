@@ -334,12 +334,14 @@ impl Design<'_> {
             vec![(clients, self.max_targets()), (network, self.network_targets())]
         };
         let describe = |(faults, pods): (Vec<_>, u64)| {
-            format!("injects the faults {} into {}", experiments::names(&faults), words::counted(pods, "pod"))
+            let noun = if faults.len() == 1 { "fault" } else { "faults" };
+            format!("injects the {noun} {} into {}", experiments::names(&faults), words::counted(pods, "pod"))
         };
         let mut all: Vec<String> = groups.into_iter().filter(|(faults, _)| !faults.is_empty()).map(describe).collect();
         if let Some(network) = all.last_mut().filter(|_| self.network_targets() < self.max_targets()) {
             network.push_str(", and into the oldest if only it calls a dependency");
         }
+        all.extend(self.faults.late_stall.map(|stall| describe((vec![stall], self.max_targets()))));
         all
     }
 

@@ -190,7 +190,7 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect rest/rest \
-                    leader-faults/stall leader-faults/reset leader-faults/dead-connections \
+                    leader-faults/stall leader-faults/reset leader-faults/dead-connections late-stalls/stall \
                     outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 \
                     calm-start/calm-start calm/calm no-requests/no-requests \
                     crash/crash crash/cut crash/crash-in-outage fill-pools/fill-pools reconnect/reconnect \
@@ -202,13 +202,13 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let outages = format!("{last} && has(steps.stall.outputs.dependency1Port) && steps.reset.reason != 'NotRecovered'");
     let [refill, reconnect] = ["==", "!="].map(|is| format!("{last} && steps.burst.state {is} 'Succeeded'"));
     let leader = format!("{last} && monitors.pods.sparedDependencies > 0");
+    let stall = format!("{last} && steps.stall.state == 'Succeeded' && has(steps.stall.outputs.peers)");
     let calm = format!("{last} && steps['calm-start'].state == 'Succeeded'");
     assert_eq!(
         json!(conditions),
-        json!([first, null, null, null, leader, outages, last, calm, last, last, refill, reconnect, last, last])
+        json!([first, null, null, null, leader, stall, outages, last, calm, last, last, refill, reconnect, last, last])
     );
-    let excused =
-        "client-faults network-faults leader-faults outages calm-start no-requests crash fill-pools reconnect";
+    let excused = "client-faults network-faults leader-faults late-stalls outages calm-start no-requests crash fill-pools reconnect";
     for filtered in [&spec["criteria"]["checks"][0], &spec["criteria"]["checks"][1], &spec["monitors"][2]["podLogs"]] {
         assert_eq!(filtered["outside"], json!({"phases": Vec::from_iter(excused.split(' '))}));
     }

@@ -196,7 +196,7 @@ impl Timetable {
     pub(crate) fn seconds_until_end_of_idle_time(&self, faults: &Faults) -> u64 {
         let stalls: u64 = faults.write_stalls.iter().map(|time| time.as_std().as_secs() + OVERHEAD).sum();
         let idle = faults.idle.map_or(0, |_| self.idle_seconds + IDLE_OVERHEAD);
-        seconds_of_late_network(faults) + stalls + self.outages.total_seconds() + idle
+        seconds_of_late_network(faults) + sum(faults.late_stall) + stalls + self.outages.total_seconds() + idle
     }
 
     /// Returns the number of rounds for whose network faults a pod has room.
@@ -207,7 +207,7 @@ impl Timetable {
         // A dependency can also hang after its outage.
         let single = 2 * self.outages.count
             + faults.write_stalls.len() as u64
-            + faults.idle.iter().chain(&faults.crash).count() as u64;
+            + [faults.late_stall, faults.idle, faults.crash].iter().flatten().count() as u64;
         (MAX_NETWORK_FAULTS - single) / faults.network().len() as u64 - REPETITIONS
     }
 

@@ -79,7 +79,7 @@ impl<'a> Table<'a> {
             PartKind::Experiment(
                 Stall | Reset | DeadConnections | BadNetwork | Burst | Abort | ConnectAndClose | UnknownPaths
                 | ReplaceDependency,
-            ) => self.fault(part),
+            ) => self.unless_open(part, self.fault(part)?),
             PartKind::Experiment(IdleConnections) => self.idle_connections(part),
             PartKind::Experiment(Crash) => self.crash(),
             PartKind::Experiment(Restart | Kill) => self.replacement(part.kind),
@@ -279,9 +279,14 @@ impl<'a> Table<'a> {
     }
 
     fn period(&self, part: &PlannedPart) -> Option<Part> {
+        let row = self.calm_part(part.kind, |requests, time| format!("{requests} in {time}"))?;
+        self.unless_open(part, row)
+    }
+
+    /// Returns the row of a part, unless it is `ok` only so far, because one of its phases is still to come.
+    fn unless_open(&self, part: &PlannedPart, row: Part) -> Option<Part> {
         let (last_phase, _) = part.paths().next_back()?;
         let has_reached_last = self.phases().any(|phase| phase.name == last_phase);
-        let row = self.calm_part(part.kind, |requests, time| format!("{requests} in {time}"))?;
         (has_reached_last || self.is_final() || row.mark != Mark::Ok).then_some(row)
     }
 

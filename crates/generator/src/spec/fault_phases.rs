@@ -27,7 +27,7 @@ use soak_api::{
 const CLIENT_FAULTS: &str = "client-faults";
 const NETWORK_FAULTS: &str = "network-faults";
 const LEADER_FAULTS: &str = "leader-faults";
-const WRITE_STALLS: &str = "write-stalls";
+const LATE_STALLS: &str = "late-stalls";
 const FILL_POOLS: &str = "fill-pools";
 /// Time in which a queue worker must notice dead connections. With the defaults of `RabbitMQ`, its heartbeats need up to three minutes.
 const HEARTBEAT_TIME: Duration = Duration::from_secs(200);
@@ -58,7 +58,7 @@ pub(super) fn names(design: &Design<'_>) -> Vec<&'static str> {
     let repeated = all.into_iter().filter(|(_, faults)| !faults.is_empty()).map(|(name, _)| name);
     repeated
         .chain(faults.spares_pod.then_some(LEADER_FAULTS))
-        .chain((!faults.write_stalls.is_empty()).then_some(WRITE_STALLS))
+        .chain((faults.late_stall.is_some() || !faults.write_stalls.is_empty()).then_some(LATE_STALLS))
         .chain(faults.outage.map(|_| outages::PHASE))
         .chain(faults.idle.map(Experiment::name))
         .chain(calm_phases::excused(design))
@@ -86,7 +86,7 @@ impl Builder<'_> {
         // No request may fail in the spare time, so it can't follow a fault of the network at once.
         all.extend(if spare_time.is_some() { network.map(with_reconnect) } else { network });
         all.extend(spare_time);
-        all.extend(self.write_stalls(last));
+        all.extend(self.late_stalls(last));
         all.extend(self.outages(last));
         all.extend(self.idle_time(last));
         self.add_part(PartKind::Between);
@@ -106,22 +106,26 @@ impl Builder<'_> {
         Some(Phase { when: all_of(conditions), ..self.fault_phase(name, &faults.network(), Pods::All)? })
     }
 
-    /// Returns the stalls of all pods for a test with writes, unless the first stall has found no dependency or has failed.
-    fn write_stalls(&mut self, last: Option<&String>) -> Option<Phase> {
-        let stall = ExperimentKind::Stall.name();
-        let step = |(number, duration): (u32, &Duration)| {
+    /// Returns the further stalls of all pods, unless the first stall has found no dependency or has failed.
+    fn late_stalls(&mut self, last: Option<&String>) -> Option<Phase> {
+        let (faults, stall) = (&self.design.faults, ExperimentKind::Stall.name());
+        let of_writes = |(number, duration): (u32, &Duration)| {
             let mut template = self.fault_template();
             (template["network"], template["duration"]) = (self.network(ConnectionFault::Stall), json!(duration));
             steps::inject(&format!("write-{stall}-{number}"), template)
         };
-        let steps: Vec<Step> = (1..).zip(&self.design.faults.write_stalls).map(step).collect();
+        let long = faults.late_stall.map(|fault| self.fault_step(fault, Pods::All));
+        let steps: Vec<Step> = long.into_iter().chain((1..).zip(&faults.write_stalls).map(of_writes)).collect();
         steps.first()?;
-        self.comment(&format!("phases/{WRITE_STALLS}"), "A retry can outlast a stall, and then store its write twice.");
-        self.add_steps(PartKind::Experiment(ExperimentKind::Stall), WRITE_STALLS, &steps);
+        self.comment(
+            &format!("phases/{LATE_STALLS}"),
+            "The retries of all pods can keep a dependency overloaded, or store a write twice.",
+        );
+        self.add_steps(PartKind::Experiment(ExperimentKind::Stall), LATE_STALLS, &steps);
         let has_worked =
             format!("steps.{stall}.state == 'Succeeded' && has(steps.{stall}.outputs.{})", InjectStep::PEERS);
         let when = all_of(last.cloned().into_iter().chain([has_worked]));
-        Some(Phase { on_not_recovered: self.repair(), ..phase(WRITE_STALLS, when.as_ref(), steps) })
+        Some(Phase { on_not_recovered: self.repair(), ..phase(LATE_STALLS, when.as_ref(), steps) })
     }
 
     /// Returns the phase with the burst before the restart. A burst that has caused a finding doesn't occur again.

@@ -33,7 +33,7 @@ fn cases() -> Vec<(&'static str, Workload, TestOptions)> {
     vec![
         ("defaults", shop(), TestOptions::default()),
         ("all-faults", shop(), TestOptions { ignore: vec!["heap".into()], ignore_log: vec!["^a".into()], ..all() }),
-        ("shortest", shop(), TestOptions { duration: "7m".parse().ok(), ..all() }),
+        ("shortest", shop(), TestOptions { duration: "8m".parse().ok(), ..all() }),
         ("three-hours", many, TestOptions { duration: "3h".parse().ok(), rate: Some(5_000), ..all() }),
         ("one-pod", one.clone(), TestOptions { rate: Some(2), ..all() }),
         ("gate", shop(), TestOptions { accept: vec!["price".into()], ..gate() }),

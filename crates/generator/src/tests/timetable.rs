@@ -56,20 +56,27 @@ fn no_fault_breaks_connection_of_oldest_pod_before_second_330() {
     }
 }
 
-#[test]
-fn writes_meet_long_stall_and_three_short_ones_in_each_pod() {
-    let (write, body) = (Some("POST /notes".into()), Some(r#"{"text": "{token}"}"#.into()));
-    let soak = Soak::new(&shop(), &TestOptions { write, body, ..TestOptions::default() }, &test()).unwrap();
-    let steps = soak
-        .spec
-        .phases
-        .iter()
-        .filter(|phase| phase.when.as_ref().is_none_or(|it| !it.contains("spared")))
-        .flat_map(|phase| &phase.steps);
-    let templates = steps.filter_map(|step| Some(&step.body.inject.as_ref()?.template));
+/// Returns the durations of the stalls that the oldest pod gets too, whatever it calls.
+fn stalls_of_all_pods(workload: &Workload, options: &TestOptions) -> Value {
+    let phases = Soak::new(workload, options, &test()).unwrap().spec.phases;
+    let phases = phases.iter().filter(|phase| phase.when.as_ref().is_none_or(|it| !it.contains("spared")));
+    let templates = phases.flat_map(|phase| &phase.steps).filter_map(|step| Some(&step.body.inject.as_ref()?.template));
     let stalls = templates.filter(|it| it["network"]["connections"] == "Stall" && it["recovery"]["examine"].is_null());
-    let durations: Vec<&Value> = stalls.filter(|it| it["target"]["skip"].is_null()).map(|it| &it["duration"]).collect();
-    assert_eq!(durations, ["15s", "3s", "3s", "3s"]);
+    stalls.filter(|it| it["target"]["skip"].is_null()).map(|it| it["duration"].clone()).collect()
+}
+
+/// The retries of one pod alone may not keep a dependency overloaded.
+#[test]
+fn all_pods_stall_together_once_and_with_writes_three_more_times() {
+    let mut single = shop();
+    single.pods.replicas = 1;
+    let (write, body) = (Some("POST /notes".into()), Some(r#"{"text": "{token}"}"#.into()));
+    let with_writes = TestOptions { write, body, ..TestOptions::default() };
+    for workload in [shop(), single] {
+        assert_eq!(stalls_of_all_pods(&workload, &TestOptions::default()), json!(["15s"]));
+        assert_eq!(stalls_of_all_pods(&workload, &with_writes), json!(["15s", "3s", "3s", "3s"]));
+        assert_eq!(stalls_of_all_pods(&workload, &with_faults("all,-stall", None)), json!([]));
+    }
 }
 
 #[test]
@@ -85,10 +92,10 @@ fn longer_duration_gives_more_rounds_within_limit_of_containers() {
     let with_helpers = Workload { network_mode: NetworkMode::Node, ..shop() };
     for (workload, expected) in [(shop(), [1, 2, 3, 6]), (with_helpers, [1, 2, 3, 10])] {
         let rounds = |duration| plan(&workload, "all", Some(duration)).spec.cycles.unwrap();
-        assert_eq!(["7m", "20m", "1h", "720h"].map(rounds), expected);
+        assert_eq!(["8m", "20m", "1h", "720h"].map(rounds), expected);
     }
     let error = refusal(&shop(), &with_faults("all", Some("5m")));
-    assert!(error.contains("--duration: must be at least 7m for these faults"), "{error}");
+    assert!(error.contains("--duration: must be at least 8m for these faults"), "{error}");
 }
 
 #[test]

@@ -228,6 +228,20 @@ fn part_is_ok_once_and_only_if_no_finding_can_come_from_it() {
 }
 
 #[test]
+fn fault_is_not_ok_before_all_pods_have_had_it() {
+    let marks_of_stall = |last_phase: &str| -> Vec<Mark> {
+        let RunRecords { summary, mut cycles, .. } = read("default");
+        let mut summary = summary.unwrap();
+        summary.verdict.phase = RunPhase::Running;
+        let last = cycles[0].phases.iter().position(|phase| phase.name == last_phase).unwrap();
+        cycles[0].phases.truncate(last + 1);
+        let all = parts::find(&summary, &[&cycles[0]], &[]);
+        all.into_iter().filter(|part| part.name == "stall").map(|part| part.mark).collect()
+    };
+    assert_eq!((marks_of_stall("rest"), marks_of_stall("late-stalls")), (vec![], vec![Mark::Ok]));
+}
+
+#[test]
 fn log_gets_one_line_every_two_minutes() {
     let seconds: Vec<i64> = follow(&after_steady_load(25), false).into_iter().map(|(second, _)| second).collect();
     assert_eq!(seconds, [115, 230, 345, 460, 575]);
