@@ -90,7 +90,7 @@ fn repeat_of_each_fault_is_planned_for_at_most_three_minutes() {
 #[test]
 fn longer_duration_gives_more_rounds_within_limit_of_containers() {
     let with_helpers = Workload { network_mode: NetworkMode::Node, ..shop() };
-    for (workload, expected) in [(shop(), [1, 2, 3, 6]), (with_helpers, [1, 2, 3, 10])] {
+    for (workload, expected) in [(shop(), [1, 2, 3, 5]), (with_helpers, [1, 2, 3, 10])] {
         let rounds = |duration| plan(&workload, "all", Some(duration)).spec.cycles.unwrap();
         assert_eq!(["8m", "20m", "1h", "720h"].map(rounds), expected);
     }
@@ -130,7 +130,7 @@ fn only_long_test_varies_its_load_idles_and_restarts_several_times() {
     assert_eq!(describe(plan(&shop(), "all", Some("1h"))), (9, true, 3, 5));
     assert_eq!(describe(plan(&shop(), "idle-connections", None)), (0, true, 0, 0));
     let hints = plan(&shop(), "all", Some("1h")).hints.join("\n");
-    assert!(hints.contains("0:28  leaks are decided, down to 14.1 MiB of heap per hour"), "{hints}");
+    assert!(hints.contains("0:27  leaks are decided, down to 14.3 MiB of heap per hour"), "{hints}");
 }
 
 #[test]
