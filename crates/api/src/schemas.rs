@@ -15,7 +15,7 @@ pub fn by_kind() -> &'static BTreeMap<String, Value> {
 }
 
 /// Returns the schema of the spec of a kind.
-pub fn of_spec(kind: &str) -> Option<&'static Value> {
+pub fn find_spec(kind: &str) -> Option<&'static Value> {
     STORED.get(kind)?.pointer("/properties/spec")
 }
 
@@ -51,7 +51,7 @@ mod tests {
         let derived: BTreeMap<String, Value> = serde_json::from_str(&file(&crate::crds())).unwrap();
         assert!(*by_kind() == derived, "run `cargo xtask generate`");
         assert!(
-            of_spec("SoakTemplate").unwrap()["properties"]["parameters"]["items"]["properties"]["description"]
+            find_spec("SoakTemplate").unwrap()["properties"]["parameters"]["items"]["properties"]["description"]
                 .is_object()
         );
     }

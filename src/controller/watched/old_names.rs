@@ -10,7 +10,7 @@ use soak_plan::PlanError;
 
 /// Schemas of the specs by kind. They are compiled when the first old name appears.
 static SCHEMAS: LazyLock<BTreeMap<String, Validator>> = LazyLock::new(|| {
-    let compile = |kind: &String| Some((kind.clone(), jsonschema::validator_for(schemas::of_spec(kind)?).ok()?));
+    let compile = |kind: &String| Some((kind.clone(), jsonschema::validator_for(schemas::find_spec(kind)?).ok()?));
     schemas::by_kind().keys().filter_map(compile).collect()
 });
 

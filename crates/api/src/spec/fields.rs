@@ -15,8 +15,8 @@ use crate::{Duration, duration, schemas, stored};
 const NAMES: [&str; 8] =
     ["baseline", "checks", "cluster", "kubeconfigSecretRef", "phase", "roles", "secretName", "subresource"];
 
-static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::of_spec("SoakRun"));
-static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::of_spec("FailureInjection"));
+static RUN: LazyLock<Fields> = LazyLock::new(|| Fields::from_kind("SoakRun"));
+static INJECTION: LazyLock<Fields> = LazyLock::new(|| Fields::from_kind("FailureInjection"));
 
 /// A field that the schema does not have.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -160,8 +160,8 @@ enum Fields {
 }
 
 impl Fields {
-    fn of_spec(kind: &str) -> Self {
-        let schema = schemas::of_spec(kind).and_then(|schema| JSONSchemaProps::deserialize(schema).ok());
+    fn from_kind(kind: &str) -> Self {
+        let schema = schemas::find_spec(kind).and_then(|schema| JSONSchemaProps::deserialize(schema).ok());
         schema.map_or(Self::Any, |schema| Self::of(&schema, false))
     }
 
