@@ -29,7 +29,7 @@ pub fn file(crds: &[Value]) -> String {
     format!("{}\n", crds.iter().filter_map(entry).collect::<Value>())
 }
 
-/// Keeps the fields whose name is `description`.
+/// Removes the keyword `description`, but no field with that name.
 fn remove_descriptions(schema: &mut Value) {
     let Value::Object(keywords) = schema else { return };
     keywords.remove("description");

@@ -190,7 +190,7 @@ fn all_faults_repeat_between_calm_times_and_excuse_only_their_own_errors() {
     let (run, hints) = generate(&shop(), &with_faults("all", Some("20m")));
     let expected = "serve/serve client-faults/burst client-faults/abort client-faults/connect-and-close client-faults/unknown-paths \
                     network-faults/stall network-faults/reset network-faults/dead-connections network-faults/reconnect rest/rest \
-                    leader-faults/stall leader-faults/reset leader-faults/dead-connections late-stalls/stall \
+                    leader-faults/stall leader-faults/reset leader-faults/dead-connections late-stalls/stall-of-all \
                     outages/outage-1 outages/hang-1 outages/outage-2 outages/hang-2 outages/outage-3 outages/hang-3 \
                     calm-start/calm-start calm/calm no-requests/no-requests \
                     crash/crash crash/cut crash/crash-in-outage fill-pools/fill-pools reconnect/reconnect \

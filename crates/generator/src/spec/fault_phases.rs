@@ -114,7 +114,10 @@ impl Builder<'_> {
             (template["network"], template["duration"]) = (self.network(ConnectionFault::Stall), json!(duration));
             steps::inject(&format!("write-{stall}-{number}"), template)
         };
-        let long = faults.late_stall.map(|fault| self.fault_step(fault, Pods::All));
+        // With the name of the first stall, it would replace the dependencies that the outages need, although it can miss rare calls.
+        let long = faults
+            .late_stall
+            .map(|fault| Step { name: format!("{stall}-of-all"), ..self.fault_step(fault, Pods::All) });
         let steps: Vec<Step> = long.into_iter().chain((1..).zip(&faults.write_stalls).map(of_writes)).collect();
         steps.first()?;
         self.comment(

@@ -75,17 +75,27 @@ impl<'a> Measured<'a> {
     fn is_steady_leak(&self, finding: &Finding<'_>) -> bool {
         let is_exhausted = self.exhausted_by_faults().contains(&finding.inspection.id.as_str());
         let is_stepwise = finding.grows_only_with_faults(self.residues)
-            || self.calm_growth(finding).is_some_and(|per_second| 3_600.0 * per_second < finding.trend.per_hour / 2.0);
+            || self.find_ledger(finding).is_some_and(|ledger| self.is_mostly_level(ledger, finding) == Some(true));
         finding.judgment == Judgment::Leak && finding.step.is_none() && !is_stepwise && !is_exhausted
     }
 
-    /// Returns the growth per second in a calm time that is long enough to prove a residue. If the faults have left the pod no such time,
-    /// returns the largest growth of the other pods, such as a spared one.
-    fn calm_growth(&self, finding: &Finding<'_>) -> Option<f64> {
-        let growth = |ledger: &Ledger| ledger.calm.per_second(residues::min_calm_seconds(self.fields));
-        let own = residues::find_ledger(self.residues, &finding.inspection.id, &finding.series.resource)?;
-        let all = self.residues.ledgers.iter().filter(|ledger| ledger.resource == own.resource);
-        growth(own).or_else(|| all.filter_map(growth).reduce(f64::max))
+    /// Returns whether a leak comes before a proven residue, which could otherwise explain it. If the faults have left its pod no calm
+    /// time, the other pods decide. They can't rule the leak out, because it can be in one pod alone.
+    fn leads(&self, finding: &Finding<'_>) -> bool {
+        let has_calm_time = self.find_ledger(finding).is_none_or(|own| self.is_mostly_level(own, finding).is_some());
+        let ledgers = self.residues.ledgers.iter().filter(|ledger| ledger.resource == finding.series.resource);
+        let are_others_level = ledgers.filter_map(|ledger| self.is_mostly_level(ledger, finding)).min() == Some(true);
+        self.is_steady_leak(finding) && (has_calm_time || !are_others_level)
+    }
+
+    fn find_ledger(&self, finding: &Finding<'_>) -> Option<&'a Ledger> {
+        residues::find_ledger(self.residues, &finding.inspection.id, &finding.series.resource)
+    }
+
+    /// Returns whether a pod has less than half of a growth without faults, or `None` if it had too little calm time to prove a residue.
+    fn is_mostly_level(&self, ledger: &Ledger, finding: &Finding<'_>) -> Option<bool> {
+        let per_second = ledger.calm.per_second(residues::min_calm_seconds(self.fields))?;
+        Some(3_600.0 * per_second < finding.trend.per_hour / 2.0)
     }
 
     fn findings(&self) -> Vec<Finding<'a>> {
@@ -177,7 +187,7 @@ pub(crate) fn select(
     let residue = residues.first().filter(|found| found.evidence.is_proven);
     let with_residue = residue.and_then(|found| inspections.clone().find(|it| it.id == found.ledger.inspection));
     let longest = inspections.max_by(|one, other| hours(one).total_cmp(&hours(other)));
-    let steady = findings.first().filter(|worst| measured.is_steady_leak(worst));
+    let steady = findings.first().filter(|worst| measured.leads(worst));
     let mut by_findings = findings.iter().map(|it| it.inspection);
     let worst = steady.map(|it| it.inspection).into_iter().chain(with_residue).chain(by_findings.next());
     let mut seen = BTreeSet::new();
@@ -229,7 +239,7 @@ fn conclude(measured: &Measured<'_>, loads: &[LoadStatus], run: &RunTime) -> Che
         // These would say that the same steps are not judged.
         residues.retain(|residue| residue.resource != Resource::Memory);
     }
-    let is_steady = worst.is_some_and(|worst| measured.is_steady_leak(worst));
+    let is_steady = worst.is_some_and(|worst| measured.leads(worst));
     let (outcome, message, mut evidence) = match (residues.first(), worst) {
         (Some(residue), _) if residue.is_proven && !is_steady => conclude_residue(measured, residue),
         (_, Some(worst)) => conclude_growth(measured, worst, &findings, loads, run),

@@ -188,7 +188,7 @@ fn repeated_residue_of_any_fault_is_found_in_three_or_four_cycles() {
 }
 
 #[test]
-fn pod_without_calm_time_has_steady_leak_only_if_other_pods_grow_without_faults() {
+fn leak_of_pod_without_calm_time_leads_only_if_other_pods_grow_without_faults() {
     let residue = Program::new(4).keeps(&Resource::Sockets, ABORT, |_| 300.0);
     let with_steps =
         |size: f64| (0..FAULTS.len()).fold(residue.clone(), |it, fault| it.keeps(&Resource::Heap, fault, |_| size));
