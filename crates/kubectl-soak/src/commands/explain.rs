@@ -22,7 +22,7 @@ pub(super) fn explain(id: &str) -> Result<String, CliError> {
 fn find_section(kind: FindingKind) -> Option<String> {
     let title = if kind.is_gap() { "Gaps".to_owned() } else { format!("`{}`", name_kind(kind)) };
     let section = MANUAL.split("\n##").find(|section| section.lines().next().is_some_and(|it| it.contains(&title)))?;
-    Some(markdown::to_text(section.trim_start_matches('#')))
+    Some(markdown::to_text(section.trim_start_matches('#')) + "\n")
 }
 
 #[cfg(test)]
@@ -35,7 +35,7 @@ mod tests {
             let text = explain(&format!("{}/subject", name_kind(kind))).unwrap();
             let parts = ["What we measured.", "Why it matters.", "Fix.", "\n\n    ", "When it can be wrong."];
             let is_whole = kind.is_gap() || parts.iter().all(|part| text.contains(part));
-            assert!(is_whole && text.contains(&name_kind(kind)), "{text}");
+            assert!(is_whole && text.contains(&name_kind(kind)) && text.ends_with('\n'), "{text}");
             assert!(!["```", "](", "| ---", "**"].iter().any(|markup| text.contains(markup)), "{text}");
         }
         assert!(explain("leek").unwrap_err().to_string().contains("no-recovery, leak"));
