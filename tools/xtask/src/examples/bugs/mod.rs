@@ -21,8 +21,8 @@ use pair::{Group, Pair, Variant};
 
 /// Name of the benchmark.
 pub const NAME: &str = "bugs";
-/// Variants that don't share the machine. One takes a whole core. The other loses a race more often without a free one, which hides its residue.
-const ALONE: [&str; 2] = ["coredis-spin-broken", "spring-security-cancel-broken"];
+/// Variants that don't share the machine. Two take a whole core. The last loses a race more often without a free one, which hides its residue.
+const ALONE: [&str; 3] = ["coredis-spin-broken", "retry-storm-broken", "spring-security-cancel-broken"];
 
 /// One variant of a pair.
 #[derive(Clone, Copy)]
