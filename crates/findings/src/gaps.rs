@@ -25,7 +25,10 @@ pub(crate) fn find(run: &Run<'_>) -> Vec<Found> {
             .extend(checks.iter().filter(|it| it.status.outcome == Outcome::Inconclusive).map(|it| undecided(run, it)));
         found.extend(checks.iter().flat_map(|check| leak_gaps(run, check)));
     }
-    found.extend(shortfalls(run));
+    // The end of such a test has cut its last fault short, which the gap of the remaining parts says.
+    if !(run.is_test() && run.has_ended_early()) {
+        found.extend(shortfalls(run));
+    }
     found.extend(
         dependencies::gaps(run)
             .into_iter()

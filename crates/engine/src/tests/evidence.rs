@@ -111,7 +111,7 @@ impl Test {
         let plan = json!({"workloadRef": {"kind": "Deployment", "name": "shop"}, "parts": parts});
         world.run.metadata.annotations = Some([(label::TEST_PLAN.into(), plan.to_string())].into());
         SERVICE.set((self.service, world.now.timestamp_millis()));
-        world.edit_tick = edit_tick;
+        (world.edit_tick, world.ticks_after_stop) = (edit_tick, 3);
         world
     }
 
@@ -170,11 +170,9 @@ impl Test {
                 world.report_fault(key, start..start + TimeDelta::seconds(3), json!({}));
             } else if self.can_inject {
                 let dependencies = json!([{"name": "db:5432", "connections": 1, "isUsed": true}]).to_string();
-                world.report_fault(
-                    key,
-                    start..start + TimeDelta::seconds(32),
-                    json!({"peers": "db:5432", "dependencies": dependencies}),
-                );
+                let is_canceled = world.status().termination.is_some();
+                let end = if is_canceled { world.now } else { start + TimeDelta::seconds(32) };
+                world.report_fault(key, start..end, json!({"peers": "db:5432", "dependencies": dependencies}));
             } else {
                 world
                     .finish_step(key, StepResult::failed(soak_api::Reason::InjectionFailed, "0/1 nodes are available"));
@@ -354,4 +352,17 @@ fn fail_fast_ends_test_at_first_lost_request() {
     let (status, seconds) =
         Test { fields, ..test(|second, _| during(20..21, second, Response::Failed("HTTP500"))) }.run();
     assert!(status.phase == RunPhase::Failed && seconds < 65, "{seconds}: {}", status.message);
+}
+
+#[test]
+fn fault_that_fail_fast_cuts_short_adds_no_finding() {
+    let fields = json!({"failurePolicy": {"stopOnFinding": true}});
+    let service: Service = |second, _| match second {
+        80 => Response::Failed("HTTP500"),
+        _ => during(OUTAGE, second, Response::Failed("HTTP503")),
+    };
+    let (status, _) = Test { fields, ..test(service) }.run();
+    assert_eq!(Vec::from_iter(status.check_results()[0].evidence.failed_requests.by_cause.keys()), ["HTTP500"]);
+    let ids: Vec<&str> = status.findings.iter().map(|it| &*it.id).collect();
+    assert_eq!(ids, ["lost-requests/errors", "not-tested/remaining-parts"]);
 }

@@ -138,6 +138,8 @@ pub struct World {
     pub latency: fn(u64, u64) -> u64,
     /// Changes each tick before the engine gets it.
     pub edit_tick: fn(&mut soak_analysis::load::Tick),
+    /// Number of ticks that a worker still prints after it was told to stop.
+    pub ticks_after_stop: u64,
     /// The search for all states clones the simulation, but never the plan.
     plan: Arc<Result<Plan, PlanError>>,
     /// Spec and plan with which the active run attempt has started, if the spec was changed since then.
@@ -200,6 +202,7 @@ impl World {
             signals: Vec::new(),
             latency: |_, request| 10 * request,
             edit_tick: |_| (),
+            ticks_after_stop: 1,
             plan,
             started_with: None,
         }

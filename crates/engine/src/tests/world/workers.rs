@@ -75,7 +75,7 @@ impl World {
     pub(super) fn stop_worker(&mut self, number: u32) -> bool {
         let (now, worker) = (self.now, self.workers.get_mut(&number).unwrap());
         if worker.end.as_ref().is_none_or(|(at, _)| *at > now) {
-            let last_tick = i64::try_from(worker.ticks_until(now) + 1).unwrap();
+            let last_tick = i64::try_from(worker.ticks_until(now) + self.ticks_after_stop).unwrap();
             let end = worker.failure_at_stop.map_or(End::Stopped, |message| End::Failed(message.into()));
             worker.end = Some((worker.started_at + TimeDelta::seconds(last_tick), Some(end)));
         }

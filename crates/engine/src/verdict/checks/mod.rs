@@ -107,8 +107,10 @@ pub(crate) fn add_recent(
     status: &mut RunState,
     context: &mut Context<'_>,
 ) {
-    timed::add_recent(plan, counted, status, context);
-    let has_settled = bad_seconds::add_recent(plan, counted, status, context);
+    // An early end also ends the phase of a fault, while the requests that this fault has broken still fail.
+    let in_phases = if is_test_cut_short(status) { &[] } else { counted };
+    timed::add_recent(plan, in_phases, status, context);
+    let has_settled = bad_seconds::add_recent(plan, in_phases, status, context);
     for (counted, at) in counted.iter().filter_map(|it| Some((it, it.until?))) {
         add_load(plan, counted.load, &counted.results, at, status);
     }
@@ -117,6 +119,11 @@ pub(crate) fn add_recent(
     } else if has_settled && status.test_plan.is_some() && status.termination.is_none() {
         update_bad_requests(plan, status, context);
     }
+}
+
+fn is_test_cut_short(status: &RunState) -> bool {
+    let is_complete = status.incidents.as_ref().is_some_and(|it| it.are_criteria_evaluated);
+    status.test_plan.is_some() && status.termination.is_some() && !is_complete
 }
 
 /// Evaluates the checks of a test whose requests have failed or were slow. Its only cycle is long, and the user waits for each part.
