@@ -138,7 +138,7 @@ pub struct World {
     pub latency: fn(u64, u64) -> u64,
     /// Changes each tick before the engine gets it.
     pub edit_tick: fn(&mut soak_analysis::load::Tick),
-    /// Number of ticks that a worker still prints after it was told to stop.
+    /// Number of ticks that a worker still prints after the signal to stop.
     pub ticks_after_stop: u64,
     /// The search for all states clones the simulation, but never the plan.
     plan: Arc<Result<Plan, PlanError>>,
